@@ -23,13 +23,6 @@ ino_t namespace_at(const std::string& path) {
   return stat(path.c_str(), &space) == 0 ? space.st_ino : 0;
 }
 
-std::istringstream fields_in(std::string_view status, std::string_view line) {
-  const auto at = status.find(fmt::format("\n{}:", line));
-  if (at == std::string_view::npos) return {};
-  status.remove_prefix(at + line.size() + 2);
-  return std::istringstream(std::string(status.substr(0, status.find('\n'))));
-}
-
 bool has(const Rights& rights, int capability) {
   return rights.capabilities >> capability & 1;
 }
@@ -41,7 +34,18 @@ bool maps(const std::string& map, std::uint64_t id) {
     if (id >= here && id - here < count) return true;
   return false;
 }
+
+bool maps_owner(const Rights& rights, const wire::Attr& file) {
+  return maps(rights.uid_map, file.uid()) && maps(rights.gid_map, file.gid());
+}
 }  // namespace
+
+std::istringstream fields_in(std::string_view status, std::string_view line) {
+  const auto at = status.find(fmt::format("\n{}:", line));
+  if (at == std::string_view::npos) return {};
+  status.remove_prefix(at + line.size() + 2);
+  return std::istringstream(std::string(status.substr(0, status.find('\n'))));
+}
 
 std::string text_of(const std::string& path) {
   // A read fails if the thread has ended since the open. An iterator over the buffer would throw then.
@@ -92,7 +96,7 @@ Rights rights_of(pid_t thread, std::uint32_t uid) {
   const auto space = namespace_at(process + "ns/user");
   const auto status = status_of(thread);
   rights.first_namespace = space == kFirstNamespace;
-  rights.mount_namespace = space == namespace_at("/proc/self/ns/user");
+  rights.shares_user_namespace = space == namespace_at("/proc/self/ns/user");
   rights.is_known = space != 0 && uid != kNoId && file_id_in(status, "Uid") == uid;
   rights.uid_map = text_of(process + "uid_map");
   rights.gid_map = text_of(process + "gid_map");
@@ -102,8 +106,7 @@ Rights rights_of(pid_t thread, std::uint32_t uid) {
 
 bool is_capable(const Rights& rights, int capability, const wire::Attr* file) {
   if (!rights.is_known) return rights.uid == 0;
-  return has(rights, capability) && (rights.mount_namespace || (file != nullptr && maps(rights.uid_map, file->uid()) &&
-                                                                maps(rights.gid_map, file->gid())));
+  return has(rights, capability) && (rights.shares_user_namespace || (file != nullptr && maps_owner(rights, *file)));
 }
 
 bool overrides_permissions(const Rights& rights) {
@@ -111,8 +114,7 @@ bool overrides_permissions(const Rights& rights) {
 }
 
 bool may_change_flags(const Rights& rights, const wire::Attr& file, std::uint32_t changed) {
-  const bool over_owner =
-      has(rights, CAP_FOWNER) && maps(rights.uid_map, file.uid()) && maps(rights.gid_map, file.gid());
+  const bool over_owner = has(rights, CAP_FOWNER) && maps_owner(rights, file);
   if (rights.uid != file.uid() && !over_owner) return false;
   return !(changed & kFlagsSticking) || (rights.first_namespace && has(rights, CAP_LINUX_IMMUTABLE));
 }

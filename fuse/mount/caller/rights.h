@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <sstream>
 #include <string>
 #include <string_view>
 
@@ -20,11 +21,11 @@ namespace chordfs::mount {
 
 struct Rights {
   std::uint32_t uid = 0;
-  std::uint64_t capabilities = 0;  ///< Effective ones, a bit each.
-  bool first_namespace = false;    ///< Not in a user namespace that somebody made.
-  std::string uid_map, gid_map;    ///< As user_namespaces(7) has them, seen from here.
-  bool is_known = false;           ///< /proc shows the thread with the credentials of the call.
-  bool mount_namespace = false;    ///< It is in the mount's own user namespace.
+  std::uint64_t capabilities = 0;      ///< Effective ones, a bit each.
+  bool first_namespace = false;        ///< Not in a user namespace that somebody made.
+  std::string uid_map, gid_map;        ///< As user_namespaces(7) has them, seen from here.
+  bool is_known = false;               ///< /proc shows the thread with the credentials of the call.
+  bool shares_user_namespace = false;  ///< It is in the mount's own user namespace.
 };
 
 /// Once ID-mapped mounts are allowed, the kernel names the caller only in requests that create an inode.
@@ -34,6 +35,8 @@ inline constexpr std::uint32_t kNoId = 0xFFFFFFFF;
 /// kernel thread is kNoId: the NFS server acts for its clients, which /proc does not show.
 std::uint32_t file_id_in(std::string_view status, std::string_view line);
 std::string status_of(pid_t thread);
+/// Returns the values of one line of such a text, other than its first.
+std::istringstream fields_in(std::string_view status, std::string_view line);
 std::string command_of(pid_t thread);
 /// Returns the user of a request that has come with `sent`, or kNoId.
 inline std::uint32_t uid_of(pid_t thread, std::uint32_t sent) {

@@ -8,6 +8,8 @@
 #include <sstream>
 #include <string>
 
+#include "fuse/mount/caller/rights.h"
+
 namespace chordfs::mount {
 
 namespace {
@@ -20,19 +22,16 @@ std::uint64_t signal_set(std::initializer_list<int> signals) {
 
 /// The kernel turns a fatal signal into SIGKILL for every thread, unless it dumps core or another signal is pending.
 PendingSignal pending_signal_in(std::string_view status) {
-  std::uint64_t pending = 0, masked = 0;
-  auto survived = signal_set({SIGCHLD, SIGCONT, SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG, SIGWINCH});
-  std::istringstream lines{std::string(status)};
-  for (std::string line; std::getline(lines, line);) {
-    const auto field = line.substr(0, line.find(':'));
-    const auto value = [&] { return std::stoull(line.substr(field.size() + 1), nullptr, 16); };
-    if (field == "SigPnd" || field == "ShdPnd") pending |= value();
-    if (field == "SigBlk" || field == "SigIgn") masked |= value();
-    if (field == "SigCgt") survived |= value();
-    // A debugger may discard any other signal.
-    if (field == "TracerPid" && value() != 0) survived |= ~signal_set({SIGKILL});
-  }
-  pending &= ~masked;
+  const auto value = [&](std::string_view line) {
+    std::uint64_t bits = 0;
+    fields_in(status, line) >> std::hex >> bits;
+    return bits;
+  };
+  const auto pending = (value("SigPnd") | value("ShdPnd")) & ~(value("SigBlk") | value("SigIgn"));
+  auto survived =
+      value("SigCgt") | signal_set({SIGCHLD, SIGCONT, SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG, SIGWINCH});
+  // A debugger may discard any other signal.
+  if (value("TracerPid") != 0) survived |= ~signal_set({SIGKILL});
   if ((pending & ~survived) != 0) return PendingSignal::fatal;
   return (pending & signal_set({SIGINT, SIGQUIT, SIGTERM})) != 0 ? PendingSignal::termination : PendingSignal::other;
 }

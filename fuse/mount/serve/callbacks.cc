@@ -214,7 +214,7 @@ void create(fuse_req_t request, fuse_ino_t dir, const char* name, mode_t mode, f
   // ReceiveBuffer passes FUSE_TMPFILE on as a create, and the kernel calls such a file "/".
   if (name == std::string_view("/"))
     return begin(target_of(request), naming(request, "tmpfile", 0, name), &Operations::create_unnamed, dir,
-                 new_object(S_IFREG | (mode & 07777)), *info);
+                 new_object(S_IFREG | (mode & 07777)), *info, target_of(request).buffer.maps_direct_files());
   begin(target_of(request), naming(request, "create", dir, name), &Operations::create, dir, name,
         new_object(S_IFREG | (mode & 07777)), *info, target_of(request).buffer.maps_direct_files());
 }

@@ -63,29 +63,6 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   request.entry(attr, files_.believable(*attr, dir, name), shown_as(attr->ino()));
 }
 
-awaitable<void> Operations::raise_size(Ino ino, bool were_pages_dropped) {
-  co_await invalidator_.throttle_raises(ino);
-  auto file = files_.open_state(ino);
-  if (!file || !(were_pages_dropped || file->has_changed || direct_reads_.is_changing(ino))) co_return;
-  if (const auto* raised = size_raised_at_.find(ino); raised != nullptr && *raised == file->version) co_return;
-  // An outdated last page would show its padding as contents. A size that comes in a reply drops that page instead.
-  if (file->has_lapsed_pages && !were_pages_dropped) co_return;
-  if (invalidator_.has_background_drop(ino)) co_await invalidator_.drop_pages_if_any(ino);
-  file = files_.open_state(ino);
-  if (!file || file->size == 0) co_return;
-  co_await invalidator_.raise_size(ino, file->size);
-  size_raised_at_.put(ino, file->version);
-}
-
-/// A raise makes the kernel ignore the reply, which it needs for a smaller size and for its permission checks.
-bool Operations::has_only_grown(const wire::Attr& attr) {
-  const Told now{attr.size(), {attr.mode(), attr.uid(), attr.gid()}};
-  const auto* before = told_.find(attr.ino());
-  const bool has_grown = before == nullptr || (before->size <= now.size && before->permissions == now.permissions);
-  told_.put(attr.ino(), now);
-  return has_grown;
-}
-
 awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle handle) {
   auto& runtime = files_.client().runtime();
   if (auto* failed = failed_lookups_.find(request.process());
@@ -98,8 +75,11 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
     if (auto usable = co_await files_.check_usable(handle); !usable) co_return request.fail(usable.error());
   }
   // fstat(2) names no handle, and shows the reply's size also if the kernel ignores it.
-  if (attr && attr->type() == wire::FILE_REGULAR && (handle != 0 || has_only_grown(*attr)))
-    co_await raise_size(ino, false);
+  if (attr && attr->type() == wire::FILE_REGULAR) {
+    const bool may_raise = handle != 0 || sizes_.has_only_grown(*attr);
+    if (handle == 0) sizes_.note_reply(*attr);
+    if (may_raise) co_await sizes_.raise(ino, false);
+  }
   request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
 }
 
@@ -184,7 +164,7 @@ void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber
   info.keep_cache = opened.unchanged;
   const auto access = access_of(info.flags);
   info.direct_io = writes_past_pages(info, maps_direct_files) || (is_all_direct_ && access != Access::execute);
-  has_only_grown(opened.attr);
+  sizes_.note_reply(opened.attr);
   if (info.direct_io && access == Access::read_write) {
     memo::Head head;
     head.set_call(call);
@@ -260,10 +240,11 @@ awaitable<Result<std::optional<Opened>>> Operations::open_existing(const Request
   co_return std::optional(std::move(opened));
 }
 
-awaitable<void> Operations::create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info) {
+awaitable<void> Operations::create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info,
+                                           bool maps_direct_files) {
   auto opened = co_await files_.create(dir, {}, std::move(object), caller_of(request), request.number());
   if (!opened) co_return request.fail(opened.error());
-  co_await reply_created(std::move(request), *std::move(opened), info, false);
+  co_await reply_created(std::move(request), *std::move(opened), info, maps_direct_files);
 }
 
 awaitable<Result<Opened>> Operations::open_file(Ino ino, int flags, CallNumber call) {
@@ -350,7 +331,7 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
   // keeps.
   if (old && *old) co_await invalidator_.drop_pages(ino);
   if (!old) co_return request.fail(old.error());
-  if (!is_unlock) co_await raise_size(ino, *old);
+  if (!is_unlock) co_await sizes_.raise(ino, *old);
   co_await finish(std::move(request), ino, {});
 }
 

@@ -5,7 +5,6 @@
 // Permissions were checked by the kernel (default_permissions); they are not checked again, because it also sends
 // changes of its own in the name of the user who writes (clearing set-id bits).
 
-#include <array>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -21,6 +20,7 @@
 #include "fuse/mount/kernel/moved_names.h"
 #include "fuse/mount/kernel/page_twins.h"
 #include "fuse/mount/kernel/request.h"
+#include "fuse/mount/kernel/size_raiser.h"
 #include "fuse/mount/kernel/subtree.h"
 #include "fuse/mount/restart/unanswered.h"
 #include "proto/base/bytes.h"
@@ -69,7 +69,8 @@ class Operations {
 
   awaitable<void> create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info,
                          bool maps_direct_files);
-  awaitable<void> create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info);
+  awaitable<void> create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info,
+                                 bool maps_direct_files);
   awaitable<void> open(Request request, Ino ino, fuse_file_info info, bool maps_direct_files);
   awaitable<void> read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, std::size_t size);
   /// After `refused` call write(), and after `unanswered` finish_write().
@@ -132,9 +133,6 @@ class Operations {
   awaitable<Result<std::optional<Opened>>> open_existing(const Request& request, Ino dir, std::string name, int flags);
   awaitable<Result<Opened>> open_file(Ino ino, int flags, CallNumber call);
   awaitable<void> reply_created(Request request, Opened opened, fuse_file_info info, bool maps_direct_files);
-  /// Raises the kernel's size of a file that other mounts are changing to the one that this mount knows.
-  awaitable<void> raise_size(Ino ino, bool were_pages_dropped);
-  bool has_only_grown(const wire::Attr& attr);
   awaitable<void> release_handle(Ino ino, Handle handle);
   void describe(fuse_file_info& info, const Opened& opened, CallNumber call, bool maps_direct_files);
 
@@ -162,13 +160,8 @@ class Operations {
     Time expires;
   };
   Lru<pid_t, FailedLookup> failed_lookups_{kThreadsMax};
-  Lru<Ino, std::uint64_t> size_raised_at_{kThreadsMax};  ///< The kernel has got the size of these versions.
-  struct Told {
-    std::uint64_t size = 0;
-    std::array<std::uint32_t, 3> permissions{};
-  };
-  Lru<Ino, Told> told_{kThreadsMax};  ///< The kernel has last got these attributes of open files.
   DirectReads direct_reads_{files_.client().runtime()};
+  SizeRaiser sizes_{files_, invalidator_, direct_reads_};
   DirectWrites direct_writes_;
   Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   Lru<pid_t, std::pair<uid_t, Time>> users_{kThreadsMax};

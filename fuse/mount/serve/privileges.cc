@@ -54,7 +54,7 @@ bool Operations::foreign_set_gid(const Request& request, const wire::Attr& attr)
   const auto rights = request.rights();
   // Behind an ID-mapped mount or the kernel's NFS server the caller's groups are unknown, so the kernel decides alone.
   if (request.sent_uid() == kNoId &&
-      (!rights.is_known || (!rights.mount_namespace && has_idmapped_ring(mounts_seen_by(request.process())))))
+      (!rights.is_known || (!rights.shares_user_namespace && has_idmapped_ring(mounts_seen_by(request.process())))))
     return false;
   return !is_capable(rights, CAP_FSETID, &attr);
 }
