@@ -195,7 +195,14 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::send(std::shared_ptr<Inode
   if (!purpose.is_write_back) purpose.is_withdrawn = is_withdrawn;
   // From the journal it would be replayed after the sync of its call has failed.
   purpose.write_through = std::ranges::any_of(inode->waiting_writes.all, &WaitingWrites::Write::is_synchronous);
+  const bool was_delegated = core_.writers.may_write_behind(*inode);
   auto sent = complete(commit, *inode, std::move(pieces), goal.after == After::goes_on && core_.client.leases());
+  // Without a lease, the next change of another mount would recall nothing, and it may precede this commit's answer.
+  if (was_delegated && !core_.writers.may_write_behind(*inode) && inode->pages.lease() != 0 &&
+      !core_.answers.about(inode->ino)) {
+    REACHED("pages end with their write delegation");
+    core_.inodes.invalidate_pages(inode->ino);
+  }
   if (sent.appended) inode->appending.identify(commit, core_.runtime().random(), inode->attr, core_.memos);
   wire::Step step;
   *step.mutable_commit() = commit;

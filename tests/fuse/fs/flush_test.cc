@@ -155,6 +155,22 @@ TEST_F(Flushes, MappedPagesThatFindNoSpaceKeepTheLock) {
   EXPECT_TRUE(b.load(other) == pages + pages);
 }
 
+TEST_F(Flushes, PagesWithoutALeaseAreDroppedBeforeTheWriteDelegationEnds) {
+  std::vector<std::string> events;
+  files.when_pages_are_old([&](Ino) { events.emplace_back("drop"); }, [](Ino) -> awaitable<void> { co_return; });
+  const auto second = open(file);
+  write(handle, "new");
+  events.clear();
+  ring.fault = [&](std::string_view call) {
+    if (call == "transact") events.emplace_back(call);
+    return Result<void>();
+  };
+  world.run(files.release(second));
+  EXPECT_EQ(events, (std::vector<std::string>{"drop", "transact"}));
+  ring.fault = nullptr;
+  files.when_pages_are_old([](Ino) {}, nullptr);
+}
+
 TEST_F(Flushes, DirtyDataThatCannotBeStoredStopsNeitherAReaderNorItsTruncation) {
   const auto reader = world.run(files.open(file, 0, Access::read_only)).value().handle;
   ASSERT_EQ(fsync(handle, file), Errc::ok);
