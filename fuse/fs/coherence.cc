@@ -290,7 +290,7 @@ awaitable<void> Coherence::give_back_inode(Ino ino, bool writing) {
   pages.stop_waiting();
   // Also if the kernel has no pages of the file: it remembers an open file's size, which may be about to change.
   uncover(*inode);
-  co_await core_.inodes.drop_pages(ino);
+  co_await core_.inodes.drop_pages(ino, core_.runtime().now());
 }
 
 awaitable<void> Coherence::flush_recalled(std::shared_ptr<InodeState> inode, std::shared_ptr<void> /*recall*/,

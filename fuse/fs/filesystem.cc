@@ -127,6 +127,10 @@ bool FileSystem::has_happened(CallNumber call) const {
   return impl_->has_happened(call);
 }
 
+bool FileSystem::has_stalled_drop() const {
+  return impl_->core.inodes.has_stalled_drop(impl_->core.runtime().now());
+}
+
 void FileSystem::answered(CallNumber call) {
   impl_->core.outcomes.forget(call);
   impl_->core.errors.answered(call);

@@ -135,6 +135,8 @@ class FileSystem {
   /// What to call when pages of a file that the kernel has cached are old. `call` only begins to drop them; when `drop`
   /// returns, they are gone. Those of files that are open already are old.
   void when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop);
+  /// Returns true if the write-back of mapped pages is to be answered before its commit (core/inode_table.h).
+  bool has_stalled_drop() const;
   /// close(2): what was written is committed. Reports the error of any earlier write behind.
   awaitable<Result<void>> flush(Handle handle);
   /// Locks for `lock.owner`, as fcntl(2) and flock(2) do; `lock.session` is ignored. Type NONE unlocks, after what was

@@ -54,7 +54,7 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
   if (source != Source::mapping) CO_TRY_VOID(take_error(*file));
   std::uint64_t first = 0;
   if (!bytes.empty()) {
-    CO_TRY_VOID(co_await wait_for_room(*file->inode));
+    CO_TRY_VOID(co_await wait_for_room(*file->inode, source));
     CO_TRY_VOID(co_await commit_earlier_calls(file->inode, source));
     CO_TRY_VOID(co_await make_uniform(file->inode, false));
     CO_TRY_VOID(file->usable());
@@ -82,7 +82,7 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   CO_TRY_VOID(take_error(*file));
   // Of bytes that meet the end of a session it may not be known whether they were appended.
   if (!core_.writers.may_write_behind(*inode)) CO_TRY_VOID(co_await core_.session.confirm());
-  CO_TRY_VOID(co_await wait_for_room(*inode));
+  CO_TRY_VOID(co_await wait_for_room(*inode, source));
   CO_TRY_VOID(co_await commit_earlier_calls(inode, source));
   CO_TRY_VOID(co_await make_uniform(inode, true));
   // This part may be the last, and is then acknowledged without a commit. Only the writer is asked for such data.
@@ -228,11 +228,13 @@ bool WriteBehind::needs_commit(const InodeState& inode, Time now) const {
   return bytes + core_.dirty.handoff_bytes() >= core_.sizes.dirty_bytes || !window_.allows_dirty(bytes, now);
 }
 
-awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
+awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode, Source source) {
   auto least = core_.dirty.bytes();
   auto since = core_.runtime().now();
   while (full(inode)) {
     const auto now = core_.runtime().now();
+    // These bytes only move here from the kernel's memory.
+    if (source == Source::mapping && core_.inodes.has_stalled_drop(now) && !window_.is_full()) break;
     const auto until = since + (disks_full_ ? kRoomWaitMax : std::max(kRoomWaitMax, core_.client.timeout()));
     if (now >= until)
       co_return Error{disks_full_ ? Errc::disk_full : Errc::unavailable,
@@ -241,7 +243,8 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode) {
     if (needs_commit(inode, now)) hurry_.notify_all();
     const auto waiting = waits_for(core_.runtime(), co_await asio::this_coro::cancellation_state,
                                    [] { return "dirty data to be written back"; });
-    co_await core_.dirty.changed().wait_for(core_.runtime(), std::min(until - now, kRoomWaitMax));
+    co_await core_.dirty.changed().wait_for(
+        core_.runtime(), std::min(until - now, source == Source::mapping ? kLookEvery : kRoomWaitMax));
     if (core_.dirty.bytes() >= least && progress_at_ <= since) continue;
     least = std::min(least, core_.dirty.bytes());
     since = core_.runtime().now();

@@ -110,7 +110,7 @@ class WriteBehind {
   awaitable<void> become_writer(std::shared_ptr<InodeState> inode);
   bool full(const InodeState& inode) const;
   bool needs_commit(const InodeState& inode, Time now) const;
-  awaitable<Result<void>> wait_for_room(const InodeState& inode);
+  awaitable<Result<void>> wait_for_room(const InodeState& inode, Source source);
   void take(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, const Bytes& bytes, CallNumber call);
   void take_changes(const std::shared_ptr<InodeState>& inode, std::uint64_t offset, const Bytes& pages,
                     const PageChanges& changes, CallNumber call);

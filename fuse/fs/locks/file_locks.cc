@@ -149,7 +149,8 @@ awaitable<Result<wire::Answer>> FileLocks::lock_or_wait(std::shared_ptr<OpenFile
 
 awaitable<void> FileLocks::write_back_mappings(const InodeState& inode) {
   // FUSE tells of no mapping and has no request to write pages back, but the kernel does that before it drops them.
-  if (core_.inodes.has_kernel() && inode.write_handles > 0) co_await core_.inodes.drop_pages(inode.ino);
+  if (core_.inodes.has_kernel() && inode.write_handles > 0)
+    co_await core_.inodes.drop_pages(inode.ino, core_.runtime().now());
 }
 
 awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::FileLock lock) {

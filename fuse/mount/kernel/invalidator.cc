@@ -149,7 +149,7 @@ awaitable<void> Invalidator::drop_pages_if_any(Ino ino) {
 
 awaitable<void> Invalidator::drop(Ino ino, std::uint64_t from) {
   const auto file = files_.try_emplace(ino).first;
-  if (file->second.drops++ == 0) file->second.dropping_since = runtime_.now();
+  ++file->second.drops;
   // These pages are left out, and stay cached if msync(2) has sent them.
   for (auto& range : file->second.locked) range.old |= range.back;
   const AtEnd dropped([this, file] {
@@ -180,12 +180,6 @@ awaitable<void> Invalidator::wait_for_written_back(Files::iterator file) {
   auto is_on_its_way = [last](const Range& range) { return range.back && range.number <= last; };
   while (!ending_ && runtime_.now() < until && std::ranges::any_of(file->second.locked, is_on_its_way))
     co_await progress_.wait_for(runtime_, until - runtime_.now());
-}
-
-bool Invalidator::is_held_up(Ino ino) const {
-  const auto file = files_.find(ino);
-  return file != files_.end() && file->second.drops > 0 &&
-         runtime_.now() >= file->second.dropping_since + kWrittenBackWithin;
 }
 
 void Invalidator::drop_pages_later(Ino ino) {

@@ -87,8 +87,6 @@ class Invalidator {
   awaitable<void> throttle_raises(Ino ino);
   /// Call this before the reply to a truncation, which a raise in flight would undo.
   awaitable<void> wait_for_raise(Ino ino);
-  /// Returns true if a drop of the file's pages has waited so long that their write-back may be waiting for it.
-  bool is_held_up(Ino ino) const;
   bool has_background_drop(Ino ino) const { return later_.contains(ino); }
   /// drop_pages(), for who cannot wait for it: a program that writes these very pages, and waits for us.
   void drop_pages_later(Ino ino);
@@ -110,7 +108,6 @@ class Invalidator {
     std::uint64_t arrivals = 0;  ///< Of requests that lock pages.
     std::uint64_t fills = 0;     ///< Of requests that give the kernel pages.
     int drops = 0;               ///< Under way.
-    Time dropping_since{};
   };
   using Files = std::map<Ino, File>;
 

@@ -101,13 +101,12 @@ awaitable<void> Operations::write_back(Request request, Ino ino, Handle handle, 
       twins_.written(ino, range.from, pages.view().substr(range.from - offset, range.length()));
     reply_written(request, pages.size());
   };
-  // The kernel has few places for write-back, and a recall needs one for each dirty page. If the commits that fill them
-  // wait for a mount in the same state, neither goes on. So the bytes stay dirty here, where msync(2) waits for them.
+  // After an early answer the bytes stay dirty here, where msync(2) waits for them.
   auto& runtime = files_.client().runtime();
   std::function<void()> look;
   auto timer = runtime.schedule(runtime.now(), [&] { look(); });
   look = [&] {
-    if (files_.has_happened(request.number()) && invalidator_.is_held_up(ino)) return answer({});
+    if (files_.has_happened(request.number()) && files_.has_stalled_drop()) return answer({});
     timer = runtime.schedule(runtime.now() + kLookAtWriteBackEvery, [&] { look(); });
   };
   const AtEnd end([&] { runtime.cancel(timer); });

@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import fcntl
 import mmap
+import multiprocessing
 import os
 import pathlib
 import re
@@ -69,21 +70,24 @@ def slices_outlive_reading(here, there, first):
             pass
 
 
-def fill_large_slice(path, number):
+def fill_large_slice(path, number, all_locked):
     with open(path, "r+b") as file, mmap.mmap(file.fileno(), 0) as array:
         start = number * LARGE_SLICE_BYTES
         fcntl.lockf(file, fcntl.LOCK_EX, LARGE_SLICE_BYTES, start)
-        time.sleep(0.3)  # Once a host has written, the others get no lock.
-        array[start:start + LARGE_SLICE_BYTES] = b"%d" % number * LARGE_SLICE_BYTES
+        # With all pages cached, the hosts make them dirty at the same time.
+        assert array[start:start + LARGE_SLICE_BYTES] == bytes(LARGE_SLICE_BYTES)
+        data = b"%d" % number * LARGE_SLICE_BYTES
+        all_locked.wait()  # Once a host has written, the others get no lock.
+        array[start:start + LARGE_SLICE_BYTES] = data
         array.flush()
 
 
 def large_slices_end(*paths):
-    """Each kernel has more dirty pages than places for their write-back when the other hosts recall them."""
+    """When the other hosts recall a kernel's dirty pages, they exceed its write-back queue and the mount's cache."""
     with open(paths[0], "wb") as file:
         file.truncate(len(paths) * LARGE_SLICE_BYTES)
-    with concurrent.futures.ProcessPoolExecutor(len(paths)) as pool:
-        list(pool.map(fill_large_slice, paths, range(len(paths))))
+    with multiprocessing.Manager() as manager, concurrent.futures.ProcessPoolExecutor(len(paths)) as pool:
+        list(pool.map(fill_large_slice, paths, range(len(paths)), [manager.Barrier(len(paths))] * len(paths)))
     with open(paths[0], "rb") as file:
         for number in range(len(paths)):
             assert file.read(LARGE_SLICE_BYTES) == b"%d" % number * LARGE_SLICE_BYTES, f"slice {number} differs"

@@ -6,8 +6,8 @@
 part() { CHORDFS_TEST=$work python3 "$here/coherence/page_cache.py" "$1" "$(at "$2")/$1" "$(at other)/$1" "${@:3}" || fail "$1"; }
 
 start_node a
+mount_options=(-o cache-size=32M)
 mount_ring other a
-mount_options=(-o cache-size=64M)
 mount_ring m a
 
 for first in here there; do
@@ -19,7 +19,6 @@ step "locked slices of one page survive a kill of the worker, and a read of more
 part wait_is_explained m "$work/log/mount-other.1.log"
 step "the log says why a lock on a mapped file is not granted"
 
-mount_options=()
 mount_ring third a
 part large_slices_end m "$(at third)/large_slices_end"
 step "three hosts write large slices of one mapping at once"
