@@ -157,8 +157,10 @@ awaitable<void> Coherence::watch() {
     for (const auto& [ino, inode] : core_.inodes.all())
       // The arc still takes this mount for the file's writer, but without a lease the mount may not hear that it is
       // asked for the file: other mounts would wait for it in vain.
-      if (!inode->writing.unsent().owes() && !core_.writers.may_write_behind(*inode) && !inode->writer.is_recalled())
+      if (!inode->writing.unsent().owes() && !core_.writers.may_write_behind(*inode) && !inode->writer.is_recalled()) {
+        if (inode->writer.since() != 0 && inode->pages.lease() != 0) cover(*inode);
         end_writing(*inode);
+      }
     if (!stopping_) say_what_ended();
   }
 }
@@ -290,7 +292,16 @@ awaitable<void> Coherence::give_back_inode(Ino ino, bool writing) {
   pages.stop_waiting();
   // Also if the kernel has no pages of the file: it remembers an open file's size, which may be about to change.
   uncover(*inode);
-  co_await core_.inodes.drop_pages(ino, core_.runtime().now());
+  if (core_.tasks.stopping()) co_return co_await core_.drop_pages(ino);
+  const OneShot<bool> dropped;
+  core_.tasks.spawn("drop pages for a recall", drop_recalled(ino, dropped));
+  for (auto wait = MappedWrites::kStuckAfter; !co_await dropped.wait_for(core_.runtime(), wait); wait = kLapseEvery)
+    if (core_.mapped.is_stuck()) break;
+}
+
+awaitable<void> Coherence::drop_recalled(Ino ino, OneShot<bool> dropped) {
+  const AtEnd end([&] { dropped.set(true); });
+  co_await core_.drop_pages(ino);
 }
 
 awaitable<void> Coherence::flush_recalled(std::shared_ptr<InodeState> inode, std::shared_ptr<void> /*recall*/,

@@ -84,6 +84,7 @@ class Coherence final : public LeaseHolder {
   awaitable<void> write_back(Recall recall);
   /// Returns false if the file's flush has stalled for so long that the leader waits no longer.
   awaitable<bool> await_flush(Ino ino, OneShot<bool> flushed);
+  awaitable<void> drop_recalled(Ino ino, OneShot<bool> dropped);
   awaitable<void> flush_recalled(std::shared_ptr<InodeState> inode, std::shared_ptr<void> recall, OneShot<bool> flushed,
                                  OneShot<bool> handed_over);
   awaitable<void> commit_acknowledged(std::shared_ptr<InodeState> inode);

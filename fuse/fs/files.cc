@@ -315,6 +315,10 @@ awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes 
   CO_TRY(const auto file, find(handle));
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
   if (source == Source::mapping) file->inode->locks.note_mapped_write();
+  const auto mapped = source == Source::mapping ? std::optional(core_.mapped.begin(file->inode->ino)) : std::nullopt;
+  const AtEnd end([&] {
+    if (mapped) core_.mapped.end(*mapped);
+  });
   const auto ready = co_await usable(handle);
   const auto charged = ready ? co_await charge(file->inode, offset, bytes.size(), call) : ready.error();
   auto done = charged ? co_await writes_.write(file, offset, std::move(bytes), call, source, changes) : charged.error();

@@ -128,7 +128,7 @@ bool FileSystem::has_happened(CallNumber call) const {
 }
 
 bool FileSystem::has_stalled_drop() const {
-  return impl_->core.inodes.has_stalled_drop(impl_->core.runtime().now());
+  return impl_->core.mapped.has_stalled_drop();
 }
 
 void FileSystem::answered(CallNumber call) {

@@ -135,7 +135,7 @@ class FileSystem {
   /// What to call when pages of a file that the kernel has cached are old. `call` only begins to drop them; when `drop`
   /// returns, they are gone. Those of files that are open already are old.
   void when_pages_are_old(std::function<void(Ino)> call, std::function<awaitable<void>(Ino)> drop);
-  /// Returns true if the write-back of mapped pages is to be answered before its commit (core/inode_table.h).
+  /// Returns true if the write-back of mapped pages is to be answered before its commit (core/mapped_writes.h).
   bool has_stalled_drop() const;
   /// close(2): what was written is committed. Reports the error of any earlier write behind.
   awaitable<Result<void>> flush(Handle handle);

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "proto/base/at_end.h"
+
 namespace chordfs::fs {
 
 Core::Core(Client& ring_client, CacheSizes cache_sizes, Memos& mount_memos)
@@ -45,6 +47,11 @@ void Core::resume(std::string name) {
   session.resume(std::move(name));
   errors.inherit();
   delegations.resume();
+}
+
+awaitable<void> Core::drop_pages(Ino ino) {
+  const AtEnd end([this, begun = mapped.drop_begins()] { mapped.drop_ends(begun); });
+  co_await inodes.drop_pages(ino);
 }
 
 }  // namespace chordfs::fs

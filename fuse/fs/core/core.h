@@ -8,6 +8,7 @@
 #include "fuse/fs/cache/lookups.h"
 #include "fuse/fs/cache/names.h"
 #include "fuse/fs/core/ancestors.h"
+#include "fuse/fs/core/mapped_writes.h"
 #include "fuse/fs/core/metadata_store.h"
 #include "fuse/fs/core/trash_wait.h"
 #include "fuse/fs/core/write_delegations.h"
@@ -27,6 +28,8 @@ class Core {
   bool lacks_attr(const InodeState& inode) const {
     return (memos.generation() > 0 || inode.was_rolled_back) && inode.attr.version() == 0;
   }
+  /// Returns when the kernel has written back and dropped the file's pages. It needs inodes.has_kernel().
+  awaitable<void> drop_pages(Ino ino);
 
   Client& client;
   const CacheSizes sizes;
@@ -35,6 +38,7 @@ class Core {
   AbandonedCalls abandoned;
   TaskGroup tasks;
   InodeTable inodes;
+  MappedWrites mapped{client.runtime()};
   DirtyData dirty{memos, outcomes, inodes};
   WritebackErrors errors{client, tasks, memos, inodes, dirty};
   Names names;

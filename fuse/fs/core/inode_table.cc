@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "proto/base/at_end.h"
-
 namespace chordfs::fs {
 
 std::shared_ptr<InodeState> InodeTable::find(Ino ino) const {
@@ -25,11 +23,6 @@ void InodeTable::erase(const InodeState& inode) {
   else
     closed_versions_.erase(ino);
   inodes_.erase(ino);
-}
-
-awaitable<void> InodeTable::drop_pages(Ino ino, Time now) {
-  const AtEnd end([this, drop = drops_.insert(now)] { drops_.erase(drop); });
-  co_await drop_(ino);
 }
 
 void InodeTable::discard_pages(Ino ino) {

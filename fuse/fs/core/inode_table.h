@@ -5,7 +5,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <set>
 
 #include "fuse/fs/core/inode/inode_state.h"
 #include "proto/base/lru.h"
@@ -37,10 +36,7 @@ class InodeTable {
   /// Starts to drop the file's cached pages, and returns at once.
   void invalidate_pages(Ino ino) const { invalidate_(ino); }
   /// Returns when the kernel has written back and dropped the file's pages. It needs has_kernel().
-  awaitable<void> drop_pages(Ino ino, Time now);
-  /// Returns true if such a drop may be in a deadlock: its dirty pages queue in the kernel behind others, of any file,
-  /// whose commits wait for a mount in the same state. Mapped pages must then not wait for commits.
-  bool has_stalled_drop(Time now) const { return !drops_.empty() && now >= *drops_.begin() + kDropStalledAfter; }
+  awaitable<void> drop_pages(Ino ino) const { return drop_(ino); }
   /// The kernel's pages of this open or closed file may show bytes that the ring will never have.
   void discard_pages(Ino ino);
   /// Does the same, and forgets the inode's version, which the arc may give to other contents.
@@ -51,15 +47,12 @@ class InodeTable {
   void forget_closed_versions() { closed_versions_ = Lru<Ino, std::uint64_t>(closed_max_); }
 
  private:
-  static constexpr Duration kDropStalledAfter = 400ms;
-
   std::size_t lock_owners_ = 0;
   Inodes inodes_;
   std::size_t closed_max_;
   Lru<Ino, std::uint64_t> closed_versions_;
   std::function<void(Ino)> invalidate_ = [](Ino) {};
   std::function<awaitable<void>(Ino)> drop_;
-  std::multiset<Time> drops_;  ///< The drops in progress began then.
 };
 
 }  // namespace chordfs::fs

@@ -233,8 +233,9 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode, Sour
   auto since = core_.runtime().now();
   while (full(inode)) {
     const auto now = core_.runtime().now();
-    // These bytes only move here from the kernel's memory.
-    if (source == Source::mapping && core_.inodes.has_stalled_drop(now) && !window_.is_full()) break;
+    const bool has_reserve =
+        !window_.is_full() && std::max(core_.dirty.bytes(), core_.dirty.handoff_bytes()) < core_.sizes.dirty_bytes;
+    if (source == Source::mapping && core_.mapped.has_stalled_drop() && has_reserve) break;
     const auto until = since + (disks_full_ ? kRoomWaitMax : std::max(kRoomWaitMax, core_.client.timeout()));
     if (now >= until)
       co_return Error{disks_full_ ? Errc::disk_full : Errc::unavailable,

@@ -171,6 +171,20 @@ TEST_F(Flushes, PagesWithoutALeaseAreDroppedBeforeTheWriteDelegationEnds) {
   files.when_pages_are_old([](Ino) {}, nullptr);
 }
 
+TEST_F(Flushes, PagesWithoutALeaseAreDroppedWhenAFailedTruncationEndsTheWriteDelegation) {
+  int drops = 0;
+  files.when_pages_are_old([&](Ino) { ++drops; }, [](Ino) -> awaitable<void> { co_return; });
+  write(handle, "new");
+  ASSERT_EQ(fsync(handle, file), Errc::ok);
+  drops = 0;
+  ring.fault = [](std::string_view) -> Result<void> { return Error{Errc::unavailable, "injected"}; };
+  EXPECT_FALSE(world.run(files.set_attributes(file, {.size = 2})));
+  ring.fault = nullptr;
+  world.run_for(1s);
+  EXPECT_EQ(drops, 1);
+  files.when_pages_are_old([](Ino) {}, nullptr);
+}
+
 TEST_F(Flushes, DirtyDataThatCannotBeStoredStopsNeitherAReaderNorItsTruncation) {
   const auto reader = world.run(files.open(file, 0, Access::read_only)).value().handle;
   ASSERT_EQ(fsync(handle, file), Errc::ok);

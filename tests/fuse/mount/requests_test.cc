@@ -9,7 +9,6 @@
 #include "proto/client/block_client.h"
 #include "proto/wire/posix/acl.h"
 #include "proto/wire/posix/inode_flags.h"
-#include "tests/fuse/fs/forwarding_client.h"
 #include "tests/fuse/fs/mounts.h"
 #include "tests/fuse/mount/worker.h"
 
@@ -358,55 +357,6 @@ TEST_F(WorkerTest, AWrittenBackPageLeavesSetIdBits) {
   const auto ino = remote("f", {.mode = 06777});
   write(ino, O_RDWR, "page", FUSE_WRITE_CACHE);
   EXPECT_EQ(a.attr(ino).mode(), 06777);
-}
-
-/// Commits wait as if another mount did not return its lease.
-class BlockedCommits final : public ForwardingClient {
- public:
-  using ForwardingClient::ForwardingClient;
-
-  bool leases() const override { return true; }
-  void lease(LeaseHolder& mount) override { holder = &mount; }
-  awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override {
-    co_await unblocked();
-    co_return co_await ForwardingClient::send(std::move(transaction), std::move(how));
-  }
-  awaitable<void> unblocked() {
-    while (is_blocked) co_await runtime().sleep(100ms);
-  }
-
-  bool is_blocked = false;
-  LeaseHolder* holder = nullptr;
-};
-
-TEST_F(WorkerTest, AStalledRecallEndsTheWriteBackOfAnyFileAlsoBeyondTheDirtyLimit) {
-  const auto mapped = remote("mapped"), recalled = remote("recalled");
-  LocalClient local(world.runtime(), ring);
-  BlockedCommits client(local);
-  FileSystem files(client, kCacheBytesMin, &kept.memos());
-  ASSERT_TRUE(world.run(files.start("blocked")));
-  files.when_pages_are_old([](Ino) {}, [&](Ino) { return client.unblocked(); });
-  worker.emplace(world, files, kept, kept.memos(), Subtree(root));
-  initialise();
-  open(recalled, O_RDWR);
-  fuse_write_in in{.fh = open(mapped, O_RDWR).fh, .size = kWriteBytesMax, .write_flags = FUSE_WRITE_CACHE};
-
-  client.is_blocked = true;
-  for (; in.offset < kCacheBytesMin; in.offset += in.size) send(FUSE_WRITE, mapped, in, std::string(in.size, 'x'));
-  world.run_for(1s);
-  EXPECT_EQ(worker->received().error, ENOMSG);
-  EXPECT_FALSE(client.holder->recalled({RecallKind::lease, recalled}));
-  worker->calls.spawn("recall", client.holder->give_back({RecallKind::lease, recalled}));
-  world.run_for(2s);
-  std::uint64_t answered = 0;
-  while (worker->received().error == 0) answered += in.size;
-  EXPECT_EQ(answered, in.offset);
-
-  client.is_blocked = false;
-  EXPECT_EQ(call(FUSE_FSYNC, mapped, fuse_fsync_in{.fh = in.fh}).error, 0);
-  EXPECT_TRUE(b.load(mapped) == std::string(in.offset, 'x'));
-  worker.reset();
-  world.run(files.stop());
 }
 
 TEST_F(WorkerTest, TmpfilesAndFileHandlesAreReferencesWithoutAName) {
