@@ -113,6 +113,10 @@ ArcCall::Then ArcCall::take(const Asked& asked, Time now) {
   if (asked.code == Errc::busy && asked.took > asked.timeout) patience_->too_short_for(asked.node);
   switch (asked.code) {
     case Errc::not_owner:
+      // A slow leader has used up the call's time and then handed over, perhaps to a node that only a lookup finds.
+      if (now + kLastTry >= until() && asked.took >= kLastTry && !tries_.empty() && tries_.back().node == asked.node &&
+          tries_.back().code == Errc::timed_out)
+        patience_->lasts_until(std::min(now + deadline_, works_until_));
       note(asked);
       if (asked.leader && *asked.leader != asked.node)
         follow(*asked.leader, now);

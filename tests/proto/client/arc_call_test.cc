@@ -93,6 +93,16 @@ TEST_F(ArcCallTest, WaitsForANodeThatSaysThatItIsSlow) {
       << "too much waits to be sent";
 }
 
+TEST_F(ArcCallTest, HasTimeToFindTheSuccessorOfASlowLeader) {
+  call.take(asked(kFirst, Errc::timed_out, true), kCallBegan + 2s);
+  auto handed_over = asked(kFirst, Errc::not_owner, true);
+  handed_over.took = handed_over.timeout = 3s;
+  for (const auto after : {5s, 8s}) {
+    EXPECT_EQ(call.take(handed_over, kCallBegan + after), Then::next_node);
+    EXPECT_EQ(call.until(), kCallBegan + 7500ms);
+  }
+}
+
 TEST_F(ArcCallTest, TellsTheNextLookupOfANodeThatIsGone) {
   call.take(asked(kFirst, Errc::timed_out, false), kCallBegan);
   EXPECT_EQ(call.take_dead(), std::nullopt);
