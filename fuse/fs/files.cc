@@ -37,10 +37,6 @@ class WriteInProgress {
   Writership& writer_;
 };
 
-bool is_unlinked(const InodeState& inode) {
-  return inode.attr.version() > 0 && inode.attr.nlink() == 0;
-}
-
 /// What came along with an open, if it is the whole map of the file.
 void remember_contents(Core& core, InodeState& inode, wire::QueryAnswer answer) {
   if (inode.attr.type() != wire::FILE_REGULAR || !answer.end()) return;
@@ -432,27 +428,24 @@ awaitable<void> Files::release(Handle handle) {
   if (!file->is_read_only) --inode->write_handles;
   reader_.note_closed(handle);
   const auto is_last = [&] { return inode->handles - inode->closing_handles == 1; };
-  // An unlinked file that no other handle has open: its last bytes are not worth sending.
-  bool needless = is_last() && is_unlinked(*inode);
-  if (!needless) {
-    // An unmount clears the timeout, but must find the data for its final flush.
-    const bool may_wait = core_.client.timeout() > 0s;
-    auto done = co_await writes_.commit(inode, WriteBehind::After::done);
-    // The data was acknowledged, and no program waits for a release.
-    if (done.code() == Errc::unavailable && releases_waiting_ < kReleasesWaitingMax) {
-      ++releases_waiting_;
-      const AtEnd waited([this] { --releases_waiting_; });
-      while (done.code() == Errc::unavailable && is_last() && may_wait && !has_final_flush_ended_) {
-        REACHED("dirty data of a closed file outlasts the timeout");
-        co_await core_.runtime().sleep(kClientCallTimeout);
-        done = co_await writes_.commit(inode, WriteBehind::After::done);
-      }
+  // An unmount clears the timeout, but must find the data for its final flush.
+  const bool may_wait = core_.client.timeout() > 0s;
+  // Also without a name: another host may have the file open, or restore it from the trash.
+  auto done = co_await writes_.commit(inode, WriteBehind::After::done);
+  // The data was acknowledged, and no program waits for a release.
+  if (done.code() == Errc::unavailable && releases_waiting_ < kReleasesWaitingMax) {
+    ++releases_waiting_;
+    const AtEnd waited([this] { --releases_waiting_; });
+    while (done.code() == Errc::unavailable && is_last() && may_wait && !has_final_flush_ended_) {
+      REACHED("dirty data of a closed file outlasts the timeout");
+      co_await core_.runtime().sleep(kClientCallTimeout);
+      done = co_await writes_.commit(inode, WriteBehind::After::done);
     }
-    if (!done && is_last()) {
-      ++unsaved_;
-      core_.errors.record(*inode, {Errc::io_error, done.error().context});
-      spdlog::error("inode {:x} was closed with data that could not be saved: {}", inode->ino, done.error().text());
-    }
+  }
+  if (!done && is_last()) {
+    ++unsaved_;
+    core_.errors.record(*inode, {Errc::io_error, done.error().context});
+    spdlog::error("inode {:x} was closed with data that could not be saved: {}", inode->ino, done.error().text());
   }
   // Attributes that a program sets from here on must go to the arc at once: no later commit would take them along.
   if (is_last()) inode->writer.stop_keeping();
@@ -493,7 +486,7 @@ awaitable<Result<void>> Files::close_all(Time until) {
   const auto before = unsaved_;
   std::map<ArcNumber, std::vector<std::shared_ptr<InodeState>>> dirty;
   for (const auto& [ino, inode] : core_.inodes.all())
-    if (!inode->writing.unsent().empty() && !is_unlinked(*inode)) dirty[core_.client.arc_of_ino(ino)].push_back(inode);
+    if (!inode->writing.unsent().empty()) dirty[core_.client.arc_of_ino(ino)].push_back(inode);
   // An arc that stays down holds up no other, and is waited for only once.
   const auto flush_arc = [&](std::size_t arc) -> awaitable<Result<void>> {
     const auto& inodes = std::next(dirty.begin(), static_cast<std::ptrdiff_t>(arc))->second;

@@ -185,6 +185,15 @@ TEST_F(Flushes, PagesWithoutALeaseAreDroppedWhenAFailedTruncationEndsTheWriteDel
   files.when_pages_are_old([](Ino) {}, nullptr);
 }
 
+TEST_F(Flushes, TheLastReleaseOfAnUnlinkedFileCommitsItsMappedPages) {
+  const auto theirs = b.open(file);
+  ASSERT_TRUE(world.run(files.unlink(root, "file")));
+  ASSERT_TRUE(world.run(files.write(handle, 0, Bytes::copy("new"), 0, Source::mapping)));
+  world.run(files.release(handle));
+  EXPECT_EQ(b.load(file), "new");
+  b.run(b.files().release(theirs));
+}
+
 TEST_F(Flushes, DirtyDataThatCannotBeStoredStopsNeitherAReaderNorItsTruncation) {
   const auto reader = world.run(files.open(file, 0, Access::read_only)).value().handle;
   ASSERT_EQ(fsync(handle, file), Errc::ok);
