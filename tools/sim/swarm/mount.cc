@@ -10,7 +10,8 @@ namespace chordfs::swarm {
 
 namespace {
 constexpr Duration kMountAgainAfter = 300ms, kWorkerRestartsAfter = 10ms, kCallPollEvery = 10ms;
-constexpr std::size_t kHandoffBytes = 12 * fs::kSlabBytes;
+/// Each size of a slot takes a slab, and a slow uplink leaves megabytes dirty. A real mount has over 1 GiB.
+constexpr std::size_t kHandoffBytes = 24 * fs::kSlabBytes;
 }  // namespace
 
 class Mount::Worker final : public MountProgram {
