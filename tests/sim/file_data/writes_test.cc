@@ -219,11 +219,13 @@ TEST_F(FileWrites, OutlastTheFailedCloseOfAnotherDescriptor) {
   EXPECT_TRUE(run(files.sync_all()));
 }
 
-TEST_F(FileWrites, ToAnUnlinkedFileAreNoLossAtItsRelease) {
+/// The trash may give the file back, and another host may have it open.
+TEST_F(FileWrites, ToAnUnlinkedFileAreReportedOnceIfTheyAreLost) {
   ASSERT_TRUE(run(files.unlink(dir, "file")));
   leave_dirty(0, unit);
   fail("put_block", Errc::disk_full);
   run(files.release(handle));
+  EXPECT_EQ(run(files.sync_all()).code(), Errc::io_error);
   EXPECT_TRUE(run(files.sync_all()));
 }
 

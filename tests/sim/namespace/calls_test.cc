@@ -284,7 +284,7 @@ TEST_F(NameCalls, AFileRefusesReservedXattrsAndTheFlagOfDirectories) {
             Errc::not_supported);
 }
 
-TEST_F(NameCalls, AnUnmountInAnOutageDoesNotMissTheDataOfAnUnlinkedFile) {
+TEST_F(NameCalls, AnUnmountInAnOutageReportsTheDirtyDataOfAnUnlinkedFile) {
   set_dirsync();
   const auto& mount = files_of(far);
   const auto handle = open_for_caching(file);
@@ -292,7 +292,7 @@ TEST_F(NameCalls, AnUnmountInAnOutageDoesNotMissTheDataOfAnUnlinkedFile) {
   far.cut_off();
   ASSERT_EQ(pwrite(far, handle, "222"), Errc::ok);
   far.unmount();
-  EXPECT_TRUE(mount.final_flush());
+  EXPECT_EQ(mount.final_flush().code(), Errc::io_error);
 }
 
 TEST_F(NameCalls, EachReadSetsTheAccessTimeWhileTheMtimeIsAheadExceptWithNoatime) {
