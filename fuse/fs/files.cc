@@ -246,7 +246,6 @@ awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::s
     co_return co_await read_unless_fenced(file, offset, size, to);
   }
   auto& pages = file->inode->pages;
-  const auto at_first = pages.recalls();
   for (int attempt = 1;; ++attempt) {
     CO_TRY_VOID(co_await coherence_.refresh(file->inode));
     // Nothing would drop pages that the kernel has filled without a lease.
@@ -260,9 +259,6 @@ awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::s
     if (is_awaited) co_return bytes;
     if ((pages.recalls() != before || !coherence_.is_leased(*file->inode)) && !is_last) continue;
     coherence_.cover(*file->inode);
-    // A recall may have made the kernel forget the file's attributes while it waited for this answer. Then it does not
-    // learn from the answer where the file ends, and has to drop these pages and ask again.
-    if (attempt > 1 || pages.recalls() != at_first) core_.inodes.invalidate_pages(file->inode->ino);
     co_return bytes;
   }
 }

@@ -64,6 +64,10 @@ void Invalidator::Locked::release() {
   std::exchange(owner_, nullptr)->let_go(file_);
 }
 
+void Invalidator::Locked::note_end_of_file() {
+  if (owner_ && range_->skipped) owner_->drop_pages_later(file_->first);
+}
+
 void Invalidator::let_go(Files::iterator file) {
   if (file->second.locked.empty() && file->second.drops == 0) files_.erase(file);
 }
@@ -71,6 +75,7 @@ void Invalidator::let_go(Files::iterator file) {
 Invalidator::Locked Invalidator::lock(Ino ino, Range range) {
   auto file = files_.try_emplace(ino).first;
   range.number = ++file->second.arrivals;
+  range.skipped = file->second.drops > 0;
   return {*this, file, file->second.locked.insert(file->second.locked.end(), range)};
 }
 
@@ -151,7 +156,10 @@ awaitable<void> Invalidator::drop(Ino ino, std::uint64_t from) {
   const auto file = files_.try_emplace(ino).first;
   ++file->second.drops;
   // These pages are left out, and stay cached if msync(2) has sent them.
-  for (auto& range : file->second.locked) range.old |= range.back;
+  for (auto& range : file->second.locked) {
+    range.old |= range.back;
+    range.skipped = true;
+  }
   const AtEnd dropped([this, file] {
     --file->second.drops;
     let_go(file);
@@ -180,6 +188,13 @@ awaitable<void> Invalidator::wait_for_written_back(Files::iterator file) {
   auto is_on_its_way = [last](const Range& range) { return range.back && range.number <= last; };
   while (!ending_ && runtime_.now() < until && std::ranges::any_of(file->second.locked, is_on_its_way))
     co_await progress_.wait_for(runtime_, until - runtime_.now());
+}
+
+void Invalidator::forget_attributes(Ino ino) {
+  if (ending_) return;
+  if (const auto file = files_.find(ino); file != files_.end())
+    for (auto& range : file->second.locked) range.skipped = true;
+  kernel_.forget(ino);
 }
 
 void Invalidator::drop_pages_later(Ino ino) {

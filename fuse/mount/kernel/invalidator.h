@@ -77,9 +77,7 @@ class Invalidator {
     if (!without_pages_.contains(ino) && !files_.contains(ino)) without_pages_.put(ino, 0);
   }
   /// What the kernel believes of its attributes may be old. Only while a call on it is served.
-  void forget_attributes(Ino ino) {
-    if (!ending_) kernel_.forget(ino);
-  }
+  void forget_attributes(Ino ino);
   /// The kernel ignores a reply with attributes if an invalidation has crossed it, and a read then ends at the old
   /// size. It does not ignore this.
   awaitable<void> raise_size(Ino ino, std::uint64_t size);
@@ -98,9 +96,10 @@ class Invalidator {
  private:
   struct Range {
     std::uint64_t begin = 0, end = 0;
-    bool surely = false;  ///< Locked; otherwise perhaps.
-    bool back = false;    ///< Written through memory, and on its way to the file.
-    bool old = false;     ///< Read while somebody wrote past these pages.
+    bool surely = false;   ///< Locked; otherwise perhaps.
+    bool back = false;     ///< Written through memory, and on its way to the file.
+    bool old = false;      ///< Read while somebody wrote past these pages.
+    bool skipped = false;  ///< An invalidation has left these pages out.
     std::uint64_t number = 0;
   };
   struct File {
@@ -125,6 +124,10 @@ class Invalidator {
     void release();
     /// Something was written past these pages since the last call: what was read for them is to be read again.
     bool is_old() { return owner_ && std::exchange(range_->old, false); }
+    /// Call this before a short reply to a read. The kernel ignores the end of file in a reply that an invalidation has
+    /// crossed, and would keep the padding as contents, so the pages are dropped again. Without a crossing they must
+    /// not be, because that drop would itself cross the reply.
+    void note_end_of_file();
 
    private:
     Invalidator* owner_ = nullptr;

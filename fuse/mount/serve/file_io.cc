@@ -35,6 +35,7 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
     twins_.forget(ino);
   else if (to == Destination::page_cache)
     twins_.filled(ino, {offset, offset + size}, bytes->view(), generation);
+  if (bytes->size() < size) locked.note_end_of_file();
   if (!(info.flags & O_NOATIME)) files_.accessed(ino);
   files_.client().runtime().counts().of(kBytesRead) += bytes->size();
   constexpr std::size_t kWorthAThreadBytes = 128U << 10;

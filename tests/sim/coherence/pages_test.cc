@@ -87,6 +87,27 @@ TEST(CachedPages, AreNotFilledByAReadThatAChangeHasOvertaken) {
   }
 }
 
+/// The kernel would then ignore the end of file in the reply, and give the program zeros up to its outdated size.
+TEST(CachedPages, AreNotInvalidatedByAReadThatWaitsForItsLease) {
+  for (auto head_start = 0us; head_start < 5ms; head_start += 250us) {
+    LockBed bed;
+    int invalidations = 0;
+    Bed::files_of(bed.far).when_pages_are_old([&](Ino) { ++invalidations; }, [](Ino) -> awaitable<void> { co_return; });
+    bed.set(bed.near, {.size = 1});
+    invalidations = 0;
+    // The leader grants no lease while this change is in flight.
+    const auto changing = LockBed::start(bed.near, [&](FileSystem& files) -> awaitable<Result<void>> {
+      CO_TRY_VOID(co_await files.set_attributes(bed.file, {.mode = 0600}));
+      co_return Result<void>();
+    });
+    bed.wait(head_start);
+    EXPECT_EQ(Bed::pread(bed.far, bed.held), "1");
+    EXPECT_EQ(invalidations, 0) << head_start.count();
+    EXPECT_EQ(bed.within(5s, changing), Errc::ok);
+    Bed::files_of(bed.far).when_pages_are_old([](Ino) {}, nullptr);
+  }
+}
+
 TEST(CachedPages, OfAnIdleFileAreKnownToHaveLapsed) {
   LockBed bed;
   connect_kernel(bed.far);

@@ -237,6 +237,26 @@ TEST_F(Requests, ADropLeavesOutOnlyPagesThatARequestHasLocked) {
   }
 }
 
+TEST_F(Requests, AShortReadIsDroppedAgainOnlyIfAnInvalidationHasCrossedIt) {
+  for (const std::string crossing : {"nothing", "drop", "earlier drop", "attributes"})
+    for (const std::uint32_t size : {3, 100}) {
+      enter_new_directory();
+      const auto fh = open(file, O_RDWR).fh;
+      cut_off();
+      wait(2s);
+      if (crossing == "earlier drop") worker->calls.spawn("drop", worker->invalidator.drop_pages(file));
+      wait(1ms);
+      send(FUSE_READ, file, fuse_read_in{.fh = fh, .size = size});
+      wait(1ms);
+      if (crossing == "drop") worker->calls.spawn("drop", worker->invalidator.drop_pages(file));
+      if (crossing == "attributes") worker->invalidator.forget_attributes(file);
+      if (crossing.ends_with("drop") && worker->waits_for_kernel()) worker->io.run_one();
+      reconnect();
+      EXPECT_EQ(worker->reply().body, "111");
+      EXPECT_EQ(worker->invalidator.has_background_drop(file), crossing != "nothing" && size > 3) << crossing << size;
+    }
+}
+
 TEST_F(Requests, OnlyProgramsAndReadersOfIdleFilesKeepTheirPagesInAnOutage) {
   for (const auto& [flags, age, keeps] : std::vector<std::tuple<std::uint32_t, Duration, bool>>{
            {kToExecute, 0s, true}, {O_RDONLY, 0s, false}, {O_RDONLY, 61s, true}, {O_RDWR, 61s, false}}) {
