@@ -64,8 +64,19 @@ void Invalidator::Locked::release() {
   std::exchange(owner_, nullptr)->let_go(file_);
 }
 
-void Invalidator::Locked::note_end_of_file() {
-  if (owner_ && range_->skipped) owner_->drop_pages_later(file_->first);
+awaitable<bool> Invalidator::Locked::prepare_short_reply() {
+  if (!owner_ || !(range_->skipped || owner_->has_background_drop(file_->first))) co_return true;
+  // Only read-ahead asks for several pages, and no program sees its errors (filemap_update_page).
+  if (range_->end - range_->begin <= page_bytes()) {
+    if (range_->skipped) owner_->drop_pages_later(file_->first);
+    co_return true;
+  }
+  // The repetition must not be crossed too.
+  auto& runtime = owner_->runtime_;
+  for (const auto until = runtime.now() + kSettleMax; file_->second.drops > 0 && runtime.now() < until;)
+    co_await owner_->progress_.wait_for(runtime, kSettleLookEvery);
+  co_await owner_->settle(file_->first);
+  co_return false;
 }
 
 void Invalidator::let_go(Files::iterator file) {

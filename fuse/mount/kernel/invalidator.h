@@ -125,9 +125,9 @@ class Invalidator {
     /// Something was written past these pages since the last call: what was read for them is to be read again.
     bool is_old() { return owner_ && std::exchange(range_->old, false); }
     /// Call this before a short reply to a read. The kernel ignores the end of file in a reply that an invalidation has
-    /// crossed, and would keep the padding as contents, so the pages are dropped again. Without a crossing they must
-    /// not be, because that drop would itself cross the reply.
-    void note_end_of_file();
+    /// crossed, and shows the padding up to its outdated size. Returns false if the read is to fail instead, which has
+    /// the kernel repeat it.
+    awaitable<bool> prepare_short_reply();
 
    private:
     Invalidator* owner_ = nullptr;

@@ -29,13 +29,13 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
     bytes = co_await files_.read(info.fh, offset, size);
   }
   if (!bytes) co_return request.fail(bytes.error());
+  if (bytes->size() < size && !co_await locked.prepare_short_reply()) co_return request.finish(EAGAIN);
   // It is not known whether the kernel would still take these bytes, and the twins have to match its pages.
   if (files_.is_abandoned(request.number())) co_return request.finish(EINTR);
   if (!is_writable(ino))
     twins_.forget(ino);
   else if (to == Destination::page_cache)
     twins_.filled(ino, {offset, offset + size}, bytes->view(), generation);
-  if (bytes->size() < size) locked.note_end_of_file();
   if (!(info.flags & O_NOATIME)) files_.accessed(ino);
   files_.client().runtime().counts().of(kBytesRead) += bytes->size();
   constexpr std::size_t kWorthAThreadBytes = 128U << 10;

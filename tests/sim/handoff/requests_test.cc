@@ -237,9 +237,11 @@ TEST_F(Requests, ADropLeavesOutOnlyPagesThatARequestHasLocked) {
   }
 }
 
-TEST_F(Requests, AShortReadIsDroppedAgainOnlyIfAnInvalidationHasCrossedIt) {
-  for (const std::string crossing : {"nothing", "drop", "earlier drop", "attributes"})
-    for (const std::uint32_t size : {3, 100}) {
+TEST_F(Requests, AShortReadIsRepeatedOnlyIfAnInvalidationHasCrossedIt) {
+  const auto page = static_cast<std::uint32_t>(getpagesize());
+  for (const std::string crossing : {"nothing", "drop", "earlier drop", "attributes", "background drop"})
+    for (const std::uint32_t size : {3U, page, 2 * page}) {
+      SCOPED_TRACE(testing::Message() << crossing << ", " << size);
       enter_new_directory();
       const auto fh = open(file, O_RDWR).fh;
       cut_off();
@@ -250,10 +252,20 @@ TEST_F(Requests, AShortReadIsDroppedAgainOnlyIfAnInvalidationHasCrossedIt) {
       wait(1ms);
       if (crossing == "drop") worker->calls.spawn("drop", worker->invalidator.drop_pages(file));
       if (crossing == "attributes") worker->invalidator.forget_attributes(file);
-      if (crossing.ends_with("drop") && worker->waits_for_kernel()) worker->io.run_one();
+      if (crossing == "background drop") worker->invalidator.drop_pages_later(file);
+      while (worker->calls.size() > 1) {
+        worker->io.run_one();
+        wait(1ms);
+      }
       reconnect();
-      EXPECT_EQ(worker->reply().body, "111");
-      EXPECT_EQ(worker->invalidator.has_background_drop(file), crossing != "nothing" && size > 3) << crossing << size;
+      const auto reply = worker->reply();
+      // The kernel repeats read-ahead that has failed. A single page may be what a program waits for.
+      const bool fails = crossing != "nothing" && size > page;
+      EXPECT_EQ(reply.error, fails ? EAGAIN : 0);
+      EXPECT_EQ(reply.body, fails ? "" : "111");
+      if (crossing != "background drop")
+        EXPECT_EQ(worker->invalidator.has_background_drop(file), crossing != "nothing" && size == page);
+      while (worker->invalidator.has_background_drop(file)) worker->io.run_one();
     }
 }
 
