@@ -50,6 +50,7 @@ void Core::resume(std::string name) {
 }
 
 awaitable<void> Core::drop_pages(Ino ino) {
+  if (!inodes.has_kernel()) co_return;
   const AtEnd end([this, begun = mapped.drop_begins()] { mapped.drop_ends(begun); });
   co_await inodes.drop_pages(ino);
 }

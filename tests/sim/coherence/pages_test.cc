@@ -87,6 +87,32 @@ TEST(CachedPages, AreNotFilledByAReadThatAChangeHasOvertaken) {
   }
 }
 
+TEST(CachedPages, AreNotDroppedByARecallThatOutlastsTheKernel) {
+  constexpr std::size_t kBytes = 1U << 17;
+  for (auto unmount_after = 0ms; unmount_after < 60ms; unmount_after += 10ms) {
+    LockBed bed;
+    bed.write(bed.near, std::string(kBytes, 'x'));
+    ASSERT_TRUE(Bed::lookup(bed.far, bed.dir, "file"));
+    bed.wait(1s);
+    connect_kernel(bed.far);
+    auto& mount = Bed::files_of(bed.far);
+    for (const auto* node : bed.ring.members()) bed.network().limit_uplink(*node, kBytes * 10);
+    const auto reading = LockBed::start(bed.far, [&](FileSystem& files) -> awaitable<Result<void>> {
+      CO_TRY_VOID(co_await files.read(bed.held, 0, kBytes));
+      co_return Result<void>();
+    });
+    ASSERT_FALSE(bed.within(10ms, reading));
+    const auto changing = LockBed::start(bed.near, [&](FileSystem& files) -> awaitable<Result<void>> {
+      CO_TRY_VOID(co_await files.set_attributes(bed.file, {.size = 1}));
+      co_return Result<void>();
+    });
+    bed.wait(unmount_after);
+    mount.when_pages_are_old([](Ino) {}, nullptr);
+    EXPECT_EQ(bed.within(5s, changing), Errc::ok);
+    EXPECT_EQ(bed.within(5s, reading), Errc::ok);
+  }
+}
+
 /// The kernel would then ignore the end of file in the reply, and give the program zeros up to its outdated size.
 TEST(CachedPages, AreNotInvalidatedByAReadThatWaitsForItsLease) {
   for (auto head_start = 0us; head_start < 5ms; head_start += 250us) {
