@@ -140,6 +140,11 @@ bool Invalidator::is_blocked(Job& job) {
   return job.waits >= kLooks;
 }
 
+bool Invalidator::is_dropping(Ino ino) const {
+  const auto file = files_.find(ino);
+  return has_background_drop(ino) || (file != files_.end() && file->second.drops > 0);
+}
+
 bool Invalidator::has_no_pages_from(Ino ino, std::uint64_t offset) {
   const auto* none = without_pages_.find(ino);
   return none != nullptr && *none <= page_of(offset);

@@ -86,6 +86,8 @@ class Invalidator {
   /// Call this before the reply to a truncation, which a raise in flight would undo.
   awaitable<void> wait_for_raise(Ino ino);
   bool has_background_drop(Ino ino) const { return later_.contains(ino); }
+  /// Returns true while a drop of any kind has not ended, so that the kernel may still have outdated pages.
+  bool is_dropping(Ino ino) const;
   /// drop_pages(), for who cannot wait for it: a program that writes these very pages, and waits for us.
   void drop_pages_later(Ino ino);
   /// Each drop makes the kernel ignore the replies with attributes that it is waiting for, so a read would end at the

@@ -325,8 +325,10 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
     if (old.code() == Errc::would_block && ends_at_release()) old = co_await files_.lock_after_releases(handle, lock);
   }
   const auto file = old ? files_.open_state(ino) : std::nullopt;
-  if (file && !twins_.locked(ino, handle, lock, file->size) && !file->has_lock_delegation && !*old)
-    co_await invalidator_.drop_pages_if_any(ino);
+  const bool lacks_twins = file && !twins_.locked(ino, handle, lock, file->size) && !file->has_lock_delegation;
+  // The drop for a change that this mount already knows of may be stuck behind the write-back of mapped pages.
+  const bool may_be_stale = file && !is_unlock && invalidator_.is_dropping(ino);
+  if ((lacks_twins || may_be_stale) && !*old) co_await invalidator_.drop_pages_if_any(ino);
   // With the lock, the program must see what others wrote before they unlocked, and not older pages that the kernel
   // keeps.
   if (old && *old) co_await invalidator_.drop_pages(ino);

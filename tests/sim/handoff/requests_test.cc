@@ -162,6 +162,22 @@ TEST_F(Requests, RepliesWaitForABackgroundDrop) {
   }
 }
 
+TEST_F(Requests, ALockWaitsForPagesThatAStuckDropHasLeft) {
+  const auto fh = open(file, O_RDWR).fh;
+  const auto lock = [&](std::uint32_t type) {
+    send(FUSE_SETLK, file, fuse_lk_in{.fh = fh, .lk = {.type = type}, .lk_flags = FUSE_LK_FLOCK});
+  };
+  for (const std::uint32_t type : {F_RDLCK, F_UNLCK}) {
+    lock(type);
+    ASSERT_EQ(worker->reply().error, 0);
+  }
+  ASSERT_EQ(sample(FUSE_READ, fh), 0);
+  worker->calls.spawn("drop", worker->invalidator.drop_pages(file));
+  lock(F_RDLCK);
+  wait(1s);
+  expect_reply_after_notification();
+}
+
 TEST_F(Requests, EachRemoteGrowthRaisesTheKernelsSize) {
   std::string contents = "111";
   for (const auto opcode : {FUSE_GETATTR, FUSE_SETLK, FUSE_SETLKW})
