@@ -12,6 +12,7 @@ import sys
 import time
 
 from driver import MIB, Role, capability, chordfs, fails_with, frozen, issue_keys, refused, run_steps, wait_until
+from losses import may_lose_inodes
 from settings import sized
 
 TOP = pathlib.Path(sys.argv[1])
@@ -244,6 +245,8 @@ def a_frozen_controller_is_fenced():
     cloning = pool.submit(clone, "copy", volume)
     wait_until("the copy has begun", lambda: (VOLUMES / ".new-copy/0/5").exists() or cloning.done())
     with frozen([first.process.pid]):
+        # The other controller removes this part of a copy, so that it has no path when its changes are replayed.
+        may_lose_inodes("controller", VOLUMES / ".lock", *VOLUMES.glob(".new-copy"), *VOLUMES.glob(".new-copy/**/*"))
         copy = clone("copy", volume, by=second)
         for path in (VOLUMES / "copy").glob("[0-9]*/*"):
             path.write_text("a pod's")

@@ -5,7 +5,7 @@
 
 start_ring a b c
 mount_ring m a
-# The frozen controller is fenced in mid-copy. What the other one has removed of that copy has no path any more.
-may_lose controller /k8s/.lock '/k8s/.new-copy*' '/k8s/copy*' 'inode *'
+# The frozen controller is fenced in mid-copy.
+may_lose controller /k8s/.lock '/k8s/.new-copy*' '/k8s/copy*'
 CHORDFS_VIA=$(via a b) run_python controller.py "$(at m)" "${node_pid[@]}"
 finish

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import time
 
+from losses import may_lose_inodes
 from posix_calls import (EXCHANGE, GET_FLAGS, GET_XFLAGS, NOBODY, SET_FLAGS, SET_XFLAGS, attempt, libc, read, renameat2, write)
 
 top, other_top, node, keeper, log = sys.argv[1:6]
@@ -162,6 +163,7 @@ def fenced_descriptors_fail():
     # The write may have been committed before the worker stood still.
     for name in map(str, range(20)):
         write(other(name), b"")
+        may_lose_inodes("cached", other(name))
         fd = writer(name, os.O_RDWR)
         with frozen(pid):
             write(other(name), b"theirs")
