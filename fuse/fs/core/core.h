@@ -28,7 +28,7 @@ class Core {
   bool lacks_attr(const InodeState& inode) const {
     return (memos.generation() > 0 || inode.was_rolled_back) && inode.attr.version() == 0;
   }
-  /// Returns when the kernel has written back and dropped the file's pages. It needs inodes.has_kernel().
+  /// Returns when the kernel has written back and dropped the file's pages.
   awaitable<void> drop_pages(Ino ino);
 
   Client& client;
