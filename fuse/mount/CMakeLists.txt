@@ -3,10 +3,10 @@ chordfs_library(chordfs_invalidator
   DEPENDS chordfs_base)
 
 chordfs_library(chordfs_mount
-  SOURCES caller/caller_mounts.cc caller/rights.cc caller/signals.cc caller/system_call.cc
+  SOURCES caller/caller_mounts.cc caller/descriptors.cc caller/rights.cc caller/signals.cc caller/system_call.cc
     kernel/attributes.cc kernel/direct_reads.cc kernel/direct_writes.cc kernel/directory.cc kernel/flags.cc
     kernel/kernel_inodes.cc kernel/moved_names.cc kernel/newer_protocol.cc kernel/owners.cc kernel/page_twins.cc
-    kernel/request.cc kernel/size_raiser.cc kernel/subtree.cc kernel/whole_write.cc
+    kernel/request.cc kernel/size_lowerer.cc kernel/size_raiser.cc kernel/subtree.cc kernel/whole_write.cc
     restart/fd_passing.cc restart/keeper.cc restart/kept.cc restart/line.cc restart/memory_file.cc restart/receive_buffer.cc
     restart/private_device.cc restart/replace.cc restart/unanswered.cc
     serve/call_trace.cc serve/callbacks.cc serve/interrupted_calls.cc serve/operations.cc serve/serve.cc serve/session.cc

@@ -269,13 +269,25 @@ std::shared_ptr<Invalidator::Job> Invalidator::begin(Ino ino, std::vector<Range>
   job->ranges = std::move(ranges);
   job->later = later;
   job->size = size;
+  enqueue(job);
+  return job;
+}
+
+awaitable<void> Invalidator::call(std::function<void()> system_call) {
+  if (ending_) co_return;
+  const auto job = std::make_shared<Job>();
+  job->call = std::move(system_call);
+  enqueue(job);
+  while (!job->done) co_await progress_.wait();
+}
+
+void Invalidator::enqueue(std::shared_ptr<Job> job) {
   {
     std::lock_guard lock(mutex_);
-    jobs_.push_back(job);
+    jobs_.push_back(std::move(job));
     if (idle_ < jobs_.size() && threads_.size() < kInvalidatorThreads) threads_.emplace_back([this] { run(); });
   }
   something_.notify_one();
-  return job;
 }
 
 void Invalidator::run() {
@@ -293,6 +305,7 @@ void Invalidator::run() {
     jobs_.pop_front();
     lock.unlock();
     job->thread = gettid();
+    if (job->call) job->call();
     if (job->size != 0) kernel_.raise_size(job->ino, job->size);
     for (const auto& range : job->ranges) kernel_.drop(job->ino, range.begin, range.end);
     asio::post(runtime_.executor(), [this, job] { finished(*job); });

@@ -93,6 +93,8 @@ class Invalidator {
   /// Each drop makes the kernel ignore the replies with attributes that it is waiting for, so a read would end at the
   /// old size. This returns once the drops of drop_pages_later() cannot do that to the program's next call any more.
   awaitable<void> settle(Ino ino);
+  /// Runs a system call that may wait for this mount on one of the threads. Does nothing once they are stopped.
+  awaitable<void> call(std::function<void()> system_call);
   awaitable<void> stop();
 
  private:
@@ -146,7 +148,8 @@ class Invalidator {
     Ino ino = 0;
     std::vector<Range> ranges;
     bool later = false;
-    std::uint64_t size = 0;         ///< If this is not 0, the file's size is raised to it.
+    std::uint64_t size = 0;  ///< If this is not 0, the file's size is raised to it.
+    std::function<void()> call;
     std::atomic<pid_t> thread = 0;  ///< Once it has begun.
     bool done = false;              ///< The Runtime's thread's.
     int waits = 0;                  ///< For how many looks in a row.
@@ -171,6 +174,7 @@ class Invalidator {
   bool is_blocked(Job& job);
   awaitable<void> wait_for_written_back(Files::iterator file);
   std::shared_ptr<Job> begin(Ino ino, std::vector<Range> ranges, bool later, std::uint64_t size = 0);
+  void enqueue(std::shared_ptr<Job> job);
   void run();
   void finished(Job& job);
 

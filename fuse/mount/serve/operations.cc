@@ -334,6 +334,7 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
   if (old && *old) co_await invalidator_.drop_pages(ino);
   if (!old) co_return request.fail(old.error());
   if (!is_unlock) co_await sizes_.raise(ino, *old);
+  if (!is_unlock && (*old || (file && file->has_changed))) co_await size_lowerer_.lower(ino, request.process());
   co_await finish(std::move(request), ino, {});
 }
 

@@ -20,6 +20,7 @@
 #include "fuse/mount/kernel/moved_names.h"
 #include "fuse/mount/kernel/page_twins.h"
 #include "fuse/mount/kernel/request.h"
+#include "fuse/mount/kernel/size_lowerer.h"
 #include "fuse/mount/kernel/size_raiser.h"
 #include "fuse/mount/kernel/subtree.h"
 #include "fuse/mount/restart/unanswered.h"
@@ -51,6 +52,8 @@ class Operations {
         subtree_(subtree) {}
   Operations(const Operations&) = delete;
 
+  /// `device` is the mount's "MAJOR:MINOR".
+  void start(std::string device) { size_lowerer_.start(std::move(device)); }
   /// Takes what earlier servers knew of the handles that the kernel has got.
   void inherit(const Unanswered& requests);
 
@@ -162,6 +165,7 @@ class Operations {
   Lru<pid_t, FailedLookup> failed_lookups_{kThreadsMax};
   DirectReads direct_reads_{files_.client().runtime()};
   SizeRaiser sizes_{files_, invalidator_, direct_reads_};
+  SizeLowerer size_lowerer_{files_, invalidator_};
   DirectWrites direct_writes_;
   Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   Lru<pid_t, std::pair<uid_t, Time>> users_{kThreadsMax};

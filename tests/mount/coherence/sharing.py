@@ -13,7 +13,7 @@ import sys
 
 MOUNTS = sys.argv[1:]
 LINES, LINE_BYTES, TRANSFERS, PAGE = 3000, 50, 15, mmap.PAGESIZE
-SIZE_ROUNDS = 100
+SIZE_ROUNDS, SHRINK_ROUNDS = 100, 60
 
 
 def at_once(*functions):
@@ -140,6 +140,33 @@ def a_call_does_not_hide_the_end_from_the_next_read():
                 assert len(os.pread(own.fileno(), size, 0)) == size
 
 
+def a_lock_holder_reads_no_zeros_after_a_truncation():
+    """Another host's chmod invalidates the replies from which the kernel would learn the smaller size."""
+    paths, is_done = [f"{mount}/shrinking" for mount in MOUNTS], multiprocessing.Event()
+
+    def truncate_and_read():
+        try:
+            with open(paths[1], "r+b", buffering=0) as reader:
+                for number in range(SHRINK_ROUNDS):
+                    os.posix_fadvise(reader.fileno(), 0, 0, os.POSIX_FADV_RANDOM if number % 2 else os.POSIX_FADV_NORMAL)
+                    os.pwrite(reader.fileno(), b"x" * 4 * PAGE, 0)
+                    os.truncate(paths[0], PAGE + number)
+                    lock = fcntl.flock if number % 4 < 2 else fcntl.lockf
+                    lock(reader, fcntl.LOCK_SH if number % 3 else fcntl.LOCK_EX)
+                    found = os.pread(reader.fileno(), PAGE, PAGE)
+                    lock(reader, fcntl.LOCK_UN)
+                    assert found == b"x" * number, (number, len(found), found.count(0))
+        finally:
+            is_done.set()
+
+    def recall():
+        while not is_done.wait(0.001):
+            os.chmod(paths[2], 0o644)
+
+    open(paths[0], "wb").close()
+    at_once(truncate_and_read, recall)
+
+
 def readers_never_see_half_a_transaction():
     def connect(mount):
         return contextlib.closing(sqlite3.connect(f"{MOUNTS[mount]}/bank.db", timeout=300, isolation_level=None))
@@ -229,7 +256,8 @@ def a_lock_holder_reads_up_to_the_end_that_the_last_one_left():
 
 for test in (a_follower_sees_each_line_once_and_in_order, write_only_handles_agree_with_cached_and_mapped_pages,
              a_busy_mapping_does_not_undo_write_only_handles, each_read_sees_the_calls_before_it,
-             a_call_does_not_hide_the_end_from_the_next_read, readers_never_see_half_a_transaction, locked_updates_are_not_lost,
+             a_call_does_not_hide_the_end_from_the_next_read, a_lock_holder_reads_no_zeros_after_a_truncation,
+             readers_never_see_half_a_transaction, locked_updates_are_not_lost,
              each_kind_of_lock_excludes_and_passes_a_mapping_on, a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
     test()
     print(test.__name__.replace("_", " "), flush=True)

@@ -1,0 +1,33 @@
+#include "fuse/mount/caller/descriptors.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+
+#include <filesystem>
+#include <system_error>
+
+namespace chordfs::mount {
+
+std::optional<std::uint64_t> cached_size(const std::string& path, const FileId& file) {
+  struct statx found{};
+  if (statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_INO | STATX_SIZE, &found) != 0) return std::nullopt;
+  if (found.stx_ino != file.ino || fmt::format("{}:{}", found.stx_dev_major, found.stx_dev_minor) != file.device)
+    return std::nullopt;
+  return found.stx_size;
+}
+
+std::string find_descriptor(pid_t thread, const FileId& file) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator one(fmt::format("/proc/{}/fd", thread), error), end; one != end;
+       one.increment(error))
+    if (cached_size(one->path(), file)) return one->path();
+  return {};
+}
+
+bool revalidate_attributes(const std::string& path) {
+  struct statx ignored{};
+  return statx(AT_FDCWD, path.c_str(), AT_STATX_FORCE_SYNC, STATX_SIZE, &ignored) == 0;
+}
+
+}  // namespace chordfs::mount

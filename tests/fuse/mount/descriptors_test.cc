@@ -1,0 +1,33 @@
+#include "fuse/mount/caller/descriptors.h"
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+namespace chordfs::mount {
+namespace {
+
+TEST(Descriptors, LeadToAFileOnlyOnItsDeviceAndWhileItIsOpen) {
+  const int descriptor = memfd_create("file", MFD_CLOEXEC);
+  struct stat status{};
+  ASSERT_EQ(ftruncate(descriptor, 7), 0);
+  ASSERT_EQ(fstat(descriptor, &status), 0);
+  const FileId file{fmt::format("{}:{}", major(status.st_dev), minor(status.st_dev)), status.st_ino};
+
+  const auto path = find_descriptor(gettid(), file);
+  EXPECT_EQ(cached_size(path, file), 7U);
+  EXPECT_TRUE(revalidate_attributes(path));
+  EXPECT_EQ(find_descriptor(gettid(), {"0:0", file.ino}), "");
+  EXPECT_EQ(find_descriptor(gettid(), {file.device, 0}), "");
+  EXPECT_EQ(find_descriptor(0, file), "");
+
+  close(descriptor);
+  EXPECT_FALSE(cached_size(path, file));
+  EXPECT_FALSE(revalidate_attributes(path));
+}
+
+}  // namespace
+}  // namespace chordfs::mount
