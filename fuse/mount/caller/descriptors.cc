@@ -7,6 +7,8 @@
 #include <filesystem>
 #include <system_error>
 
+#include "fuse/mount/caller/system_call.h"
+
 namespace chordfs::mount {
 
 std::optional<std::uint64_t> cached_size(const std::string& path, const FileId& file) {
@@ -18,9 +20,12 @@ std::optional<std::uint64_t> cached_size(const std::string& path, const FileId& 
 }
 
 std::string find_descriptor(pid_t thread, const FileId& file) {
+  const auto directory = fmt::format("/proc/{}/fd", thread);
+  // The thread may have thousands, but fcntl(2) and flock(2) name theirs first.
+  if (const auto call = system_call_of(thread))
+    if (auto path = fmt::format("{}/{}", directory, call->arguments[0]); cached_size(path, file)) return path;
   std::error_code error;
-  for (std::filesystem::directory_iterator one(fmt::format("/proc/{}/fd", thread), error), end; one != end;
-       one.increment(error))
+  for (std::filesystem::directory_iterator one(directory, error), end; one != end; one.increment(error))
     if (cached_size(one->path(), file)) return one->path();
   return {};
 }

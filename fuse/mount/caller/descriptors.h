@@ -1,5 +1,6 @@
 #pragma once
 // The mount reaches an inode in its own kernel through a descriptor of the calling thread: /proc/TID/fd/N.
+// These functions are not for the event loop: a link in /proc may wait for an execve(2) that waits for this mount.
 
 #include <sys/types.h>
 
@@ -16,8 +17,7 @@ struct FileId {
 
 /// Returns the size that the kernel has cached, without a request. Returns nothing unless `path` leads to this file.
 std::optional<std::uint64_t> cached_size(const std::string& path, const FileId& file);
-/// Returns an empty path if the thread has no descriptor of the file, or the mount may not see it. It looks at all of
-/// them, so it is not for the event loop.
+/// Returns an empty path if the thread has no descriptor of the file, or the mount may not see it.
 std::string find_descriptor(pid_t thread, const FileId& file);
 /// Has the kernel ask for the file's attributes. It waits for the reply, and then for locked pages. Returns false if
 /// that has failed.

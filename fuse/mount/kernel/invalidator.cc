@@ -73,20 +73,20 @@ awaitable<bool> Invalidator::Locked::prepare_short_reply() {
   }
   // The repetition must not be crossed too.
   auto& runtime = owner_->runtime_;
-  for (const auto until = runtime.now() + kSettleMax; file_->second.drops > 0 && runtime.now() < until;)
+  for (const auto until = runtime.now() + kSettleMax; !file_->second.drops.empty() && runtime.now() < until;)
     co_await owner_->progress_.wait_for(runtime, kSettleLookEvery);
   co_await owner_->settle(file_->first);
   co_return false;
 }
 
 void Invalidator::let_go(Files::iterator file) {
-  if (file->second.locked.empty() && file->second.drops == 0) files_.erase(file);
+  if (file->second.locked.empty() && file->second.drops.empty()) files_.erase(file);
 }
 
 Invalidator::Locked Invalidator::lock(Ino ino, Range range) {
   auto file = files_.try_emplace(ino).first;
   range.number = ++file->second.arrivals;
-  range.skipped = file->second.drops > 0;
+  range.skipped = !file->second.drops.empty();
   return {*this, file, file->second.locked.insert(file->second.locked.end(), range)};
 }
 
@@ -140,11 +140,6 @@ bool Invalidator::is_blocked(Job& job) {
   return job.waits >= kLooks;
 }
 
-bool Invalidator::is_dropping(Ino ino) const {
-  const auto file = files_.find(ino);
-  return has_background_drop(ino) || (file != files_.end() && file->second.drops > 0);
-}
-
 bool Invalidator::has_no_pages_from(Ino ino, std::uint64_t offset) {
   const auto* none = without_pages_.find(ino);
   return none != nullptr && *none <= page_of(offset);
@@ -168,16 +163,28 @@ awaitable<void> Invalidator::drop_pages_if_any(Ino ino) {
   if (!has_no_pages_from(ino, 0) || files_.contains(ino)) co_await drop(ino, 0);
 }
 
+awaitable<void> Invalidator::finish_drops(Ino ino) {
+  // A background drop may wait for any locked page.
+  if (has_background_drop(ino)) co_return co_await drop_pages_if_any(ino);
+  const auto is_dropping = [this, ino, last = drops_begun_] {
+    const auto file = files_.find(ino);
+    return file != files_.end() && !file->second.drops.empty() && *file->second.drops.begin() <= last;
+  };
+  while (is_dropping()) co_await progress_.wait();
+}
+
 awaitable<void> Invalidator::drop(Ino ino, std::uint64_t from) {
   const auto file = files_.try_emplace(ino).first;
-  ++file->second.drops;
+  const auto number = ++drops_begun_;
+  file->second.drops.insert(number);
   // These pages are left out, and stay cached if msync(2) has sent them.
   for (auto& range : file->second.locked) {
     range.old |= range.back;
     range.skipped = true;
   }
-  const AtEnd dropped([this, file] {
-    --file->second.drops;
+  const AtEnd dropped([this, file, number] {
+    file->second.drops.erase(number);
+    progress_.notify_all();
     let_go(file);
   });
   for (;;) {

@@ -26,6 +26,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <thread>
 #include <vector>
 
@@ -86,8 +87,8 @@ class Invalidator {
   /// Call this before the reply to a truncation, which a raise in flight would undo.
   awaitable<void> wait_for_raise(Ino ino);
   bool has_background_drop(Ino ino) const { return later_.contains(ino); }
-  /// Returns true while a drop of any kind has not ended, so that the kernel may still have outdated pages.
-  bool is_dropping(Ino ino) const;
+  /// Returns when the pages that earlier drops of any kind were to remove are gone.
+  awaitable<void> finish_drops(Ino ino);
   /// drop_pages(), for who cannot wait for it: a program that writes these very pages, and waits for us.
   void drop_pages_later(Ino ino);
   /// Each drop makes the kernel ignore the replies with attributes that it is waiting for, so a read would end at the
@@ -108,9 +109,9 @@ class Invalidator {
   };
   struct File {
     std::list<Range> locked;
-    std::uint64_t arrivals = 0;  ///< Of requests that lock pages.
-    std::uint64_t fills = 0;     ///< Of requests that give the kernel pages.
-    int drops = 0;               ///< Under way.
+    std::uint64_t arrivals = 0;     ///< Of requests that lock pages.
+    std::uint64_t fills = 0;        ///< Of requests that give the kernel pages.
+    std::set<std::uint64_t> drops;  ///< The numbers of those in progress.
   };
   using Files = std::map<Ino, File>;
 
@@ -182,6 +183,7 @@ class Invalidator {
   Kernel kernel_;
   Files files_;                                                   ///< With pages locked, or being dropped.
   Lru<Ino, std::uint64_t> without_pages_{kFilesWithoutPagesMax};  ///< From this byte on the kernel has none.
+  std::uint64_t drops_begun_ = 0;
   Signal progress_;
   std::vector<std::thread> threads_;
   std::map<Ino, Background> later_;

@@ -26,14 +26,19 @@ class SizeLowerer {
   void start(std::string device) { device_ = std::move(device); }
   /// The call of this thread must keep no page locked.
   awaitable<void> lower(Ino ino, pid_t thread);
+  /// The file has no handle left.
+  void closed(Ino ino) { checked_at_.erase(ino); }
 
  private:
   static constexpr std::size_t kFilesMax = 1024;
+  /// Each takes one of the Invalidator's threads, and the reply that it waits for may need another.
+  static constexpr std::size_t kFetchesMax = kInvalidatorThreads / 4;
 
   FileSystem& files_;
   Invalidator& invalidator_;
   std::string device_;
-  Lru<Ino, std::string> descriptors_{kFilesMax};  ///< These paths led to the files when they were last locked.
+  Semaphore fetches_{kFetchesMax};
+  Lru<Ino, std::uint64_t> checked_at_{kFilesMax};  ///< The size was not too large in these generations of the files.
 };
 
 }  // namespace chordfs::mount

@@ -325,16 +325,20 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
     if (old.code() == Errc::would_block && ends_at_release()) old = co_await files_.lock_after_releases(handle, lock);
   }
   const auto file = old ? files_.open_state(ino) : std::nullopt;
-  const bool lacks_twins = file && !twins_.locked(ino, handle, lock, file->size) && !file->has_lock_delegation;
-  // The drop for a change that this mount already knows of may be stuck behind the write-back of mapped pages.
-  const bool may_be_stale = file && !is_unlock && invalidator_.is_dropping(ino);
-  if ((lacks_twins || may_be_stale) && !*old) co_await invalidator_.drop_pages_if_any(ino);
+  if (file && !twins_.locked(ino, handle, lock, file->size) && !file->has_lock_delegation && !*old)
+    co_await invalidator_.drop_pages_if_any(ino);
   // With the lock, the program must see what others wrote before they unlocked, and not older pages that the kernel
   // keeps.
   if (old && *old) co_await invalidator_.drop_pages(ino);
   if (!old) co_return request.fail(old.error());
-  if (!is_unlock) co_await sizes_.raise(ino, *old);
-  if (!is_unlock && (*old || (file && file->has_changed))) co_await size_lowerer_.lower(ino, request.process());
+  if (!is_unlock) {
+    // The drop for a change that this mount already knows of may be stuck behind the write-back of mapped pages.
+    co_await invalidator_.finish_drops(ino);
+    co_await sizes_.raise(ino, *old);
+    // An earlier worker may have seen the change.
+    if (*old || (file && file->has_changed) || memos_.generation() > 0)
+      co_await size_lowerer_.lower(ino, request.process());
+  }
   co_await finish(std::move(request), ino, {});
 }
 
@@ -362,6 +366,7 @@ awaitable<void> Operations::release_handle(Ino ino, Handle handle) {
   twins_.released(ino, handle);
   co_await files_.release(handle);
   if (!is_writable(ino)) twins_.forget(ino);
+  if (!files_.open_state(ino)) size_lowerer_.closed(ino);
 }
 
 awaitable<void> Operations::release(Request request, Ino ino, Handle handle) {

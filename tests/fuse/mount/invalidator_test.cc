@@ -271,6 +271,20 @@ TEST_F(InvalidatorTest, LaterMeansOnceMoreForWhatCameMeanwhile) {
   EXPECT_EQ(pages.of(kFile), Left());
 }
 
+TEST_F(InvalidatorTest, WaitingForADropBeginsNoOther) {
+  pages.set_locked(kFile, 0, 1, true);
+  asio::co_spawn(io, invalidator.drop_pages(kFile), [](const std::exception_ptr&) {});
+  run(runtime.sleep(1ms));
+  bool is_finished = false;
+  asio::co_spawn(io, invalidator.finish_drops(kFile), [&](const std::exception_ptr&) { is_finished = true; });
+  run(runtime.sleep(20ms));
+  EXPECT_FALSE(is_finished);
+  pages.set_locked(kFile, 0, 1, false);
+  while (!is_finished) run(runtime.sleep(1ms));
+  EXPECT_EQ(pages.of(kFile), Left());
+  EXPECT_EQ(drops.load(), 1);
+}
+
 TEST_F(InvalidatorTest, AWritePastPagesDropsThoseFromItsOwnOn) {
   pages.fill(kFile, 0, 10);
   run(invalidator.drop_pages_from(kFile, 6 * kPage + 100));

@@ -11,6 +11,7 @@ import signal
 import struct
 import subprocess
 import sys
+import termios
 import time
 
 from losses import may_lose_inodes
@@ -172,6 +173,16 @@ def fenced_descriptors_fail():
     assert attempt(os.ftruncate, fd, 0) == attempt(os.pread, fd, 1, 1000) == attempt(os.write, fd, b"new") == "EIO"
     assert read(name) == b"theirs"
     assert [attempt(os.fsync, opened(top, os.O_RDONLY)) for _ in range(2)] == ["EIO", "ok"]
+
+
+def a_lock_finds_a_truncation_that_an_earlier_worker_has_missed():
+    write("file", b"old contents")
+    fd = opened("file", os.O_RDWR)
+    os.truncate(other("file"), 3)
+    restart()
+    fcntl.flock(fd, fcntl.LOCK_SH)
+    # FIONREAD tells the size that the kernel has, without a request.
+    assert struct.unpack("i", fcntl.ioctl(fd, termios.FIONREAD, bytes(4))) == (3,)
 
 
 def handles_outlast_the_worker():

@@ -23,7 +23,8 @@ mkdir "$(at other)/top"
 mount_top cached timeout=1h,cache-size=16M
 may_lose cached '/top/fenced*'
 check cached synchronous_writes_wait cached_writes_drop_privileges racing_creates_check_permissions flags_count \
-  fenced_descriptors_fail handles_outlast_the_worker lock_waiters_outlast_crashes a_killed_writer_ends_in_an_outage \
+  fenced_descriptors_fail handles_outlast_the_worker a_lock_finds_a_truncation_that_an_earlier_worker_has_missed \
+  lock_waiters_outlast_crashes a_killed_writer_ends_in_an_outage \
   only_five_quick_crashes_end_the_mount only_a_fatal_signal_ends_a_wait a_small_cache_does_not_hold_a_file
 chordfs snapshot "$(at cached)" taken >/dev/null
 fails_saying 'Read-only' python3 -c 'import sys; open(sys.argv[1], "r+")' "$(at cached)/.snapshots/taken/flags_count.cached/file"
