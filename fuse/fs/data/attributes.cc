@@ -183,8 +183,10 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
 awaitable<Result<wire::Attr>> Attributes::get(Ino ino) {
   CO_TRY(auto attr, co_await core_.metadata.get_attr(ino));
   if (has_revoked_changes(core_, attr)) {
-    std::ignore = co_await writes_.commit(core_.inodes.find(ino), WriteBehind::After::recall);
+    const auto stored = co_await writes_.commit(core_.inodes.find(ino), WriteBehind::After::recall);
     CO_TRY(attr, co_await core_.metadata.get_attr(ino));
+    // Only the commit would have told whether the dirty data or another mount's change counts.
+    if (stored.code() == Errc::unavailable && has_revoked_changes(core_, attr)) co_return stored.error();
   }
   co_return core_.attrs.with_dirty_data(attr);
 }

@@ -208,6 +208,18 @@ TEST_F(FileWrites, ARefusedPageIsReportedAlthoughLaterOnesAreStored) {
   EXPECT_FALSE(run(files.sync_all()));
 }
 
+TEST_F(FileWrites, WhoseCommitTimesOutDoNotHideAnotherHostsTruncation) {
+  leave_dirty(0, "dirty data");
+  revoke_delegation();
+  leased.end_lease();
+  ASSERT_TRUE(run(resize_elsewhere(1)));
+  client.arc_down = local.arc_of_ino(file);
+  EXPECT_EQ(run(files.get_attributes(file)).code(), Errc::unavailable);
+  EXPECT_EQ(run(files.lookup(dir, "file")).code(), Errc::unavailable);
+  client.arc_down.reset();
+  EXPECT_EQ(run(files.get_attributes(file)).value().size(), 1U);
+}
+
 TEST_F(FileWrites, OutlastTheFailedCloseOfAnotherDescriptor) {
   leave_dirty(0, unit);
   const auto second = open(file);
