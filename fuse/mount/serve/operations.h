@@ -20,10 +20,10 @@
 #include "fuse/mount/kernel/moved_names.h"
 #include "fuse/mount/kernel/page_twins.h"
 #include "fuse/mount/kernel/request.h"
-#include "fuse/mount/kernel/size_lowerer.h"
 #include "fuse/mount/kernel/size_raiser.h"
 #include "fuse/mount/kernel/subtree.h"
 #include "fuse/mount/restart/unanswered.h"
+#include "fuse/mount/serve/size_lowerer.h"
 #include "proto/base/bytes.h"
 
 namespace chordfs::mount {

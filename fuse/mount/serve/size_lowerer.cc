@@ -1,4 +1,4 @@
-#include "fuse/mount/kernel/size_lowerer.h"
+#include "fuse/mount/serve/size_lowerer.h"
 
 #include <memory>
 #include <optional>
