@@ -399,7 +399,7 @@ awaitable<Result<std::optional<std::uint64_t>>> Files::seek(Handle handle, std::
 }
 
 awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
-                                             std::uint64_t length) {
+                                             std::uint64_t length, CallNumber call) {
   CO_TRY(auto source, co_await usable(from));
   CO_TRY(auto target, co_await usable(to));
   CO_TRY_VOID(co_await check_writable(*target->inode));
@@ -407,7 +407,7 @@ awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_off
   CO_TRY_VOID(co_await coherence_.refresh(source->inode));
   CO_TRY_VOID(co_await usable(from));
   CO_TRY_VOID(target->usable());
-  co_return co_await copying_.copy(source->inode, from_offset, target->inode, to_offset, length);
+  co_return co_await copying_.copy(source->inode, from_offset, target->inode, to_offset, length, call);
 }
 
 // ---- Closing ----

@@ -51,7 +51,7 @@ class Files {
                                    CallNumber call);
   awaitable<Result<std::optional<std::uint64_t>>> seek(Handle handle, std::uint64_t offset, Seek what);
   awaitable<Result<std::uint64_t>> copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
-                                        std::uint64_t length);
+                                        std::uint64_t length, CallNumber call);
   awaitable<void> release(Handle handle);
   /// Commits what is unsent and closes every handle. In an outage it tries until that time.
   /// Fails if dirty data of any of the files could not be committed.

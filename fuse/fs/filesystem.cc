@@ -364,8 +364,9 @@ awaitable<Result<std::optional<std::uint64_t>>> FileSystem::seek(Handle handle, 
   return impl_->files.seek(handle, offset, what);
 }
 awaitable<Result<std::uint64_t>> FileSystem::copy(Handle from, std::uint64_t from_offset, Handle to,
-                                                  std::uint64_t to_offset, std::uint64_t length) {
-  return impl_->files.copy(from, from_offset, to, to_offset, length);
+                                                  std::uint64_t to_offset, std::uint64_t length, CallNumber call) {
+  if (impl_->has_happened(call)) return impl_->resumption.answer_with_length(call);
+  return impl_->files.copy(from, from_offset, to, to_offset, length, call);
 }
 awaitable<void> FileSystem::release(Handle handle) {
   return impl_->files.release(handle);

@@ -168,7 +168,7 @@ class FileSystem {
   /// copy_file_range(2): how many bytes were copied, from the first on. not_supported: the caller has to read and write
   /// them instead.
   awaitable<Result<std::uint64_t>> copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
-                                        std::uint64_t length);
+                                        std::uint64_t length, CallNumber call = 0);
   awaitable<void> release(Handle handle);
 
   /// A page of entries after `cookie` (0: from the start), in the order of the listing; empty at the end. Without "."

@@ -70,7 +70,7 @@ awaitable<void> Resumption::send_again(Memo memo) {
   const Memos::Together together(core_.memos);
   memo = {};
   if (answer && answer->error() == 0)
-    core_.dirty.settle({head.call(), sent.ino(), sent.written()}, memo::Outcome::DONE);
+    core_.dirty.settle({head.call(), sent.ino(), sent.written(), sent.copied()}, memo::Outcome::DONE);
   if (!may_have_happened(answer.code()) && answer.code() != Errc::io_error) co_return;
   core_.outcomes.note(head.call(), memo::Outcome::UNKNOWN);
   if (auto inode = core_.inodes.find(sent.ino())) inode->appending.unanswered(transaction.parts(0).steps(0).commit());
@@ -95,6 +95,11 @@ awaitable<Result<wire::Attr>> Resumption::answer_with_attr(CallNumber call) {
 awaitable<Result<Opened>> Resumption::answer_with_handle(CallNumber call) {
   CO_TRY_VOID(co_await answer(call));
   co_return co_await files_.open(core_.outcomes.of(call).ino(), call);
+}
+
+awaitable<Result<std::uint64_t>> Resumption::answer_with_length(CallNumber call) {
+  CO_TRY_VOID(co_await answer(call));
+  co_return core_.outcomes.of(call).copied();
 }
 
 }  // namespace chordfs::fs

@@ -25,6 +25,7 @@ class Resumption {
   awaitable<Result<void>> answer(CallNumber call);
   awaitable<Result<wire::Attr>> answer_with_attr(CallNumber call);
   awaitable<Result<Opened>> answer_with_handle(CallNumber call);
+  awaitable<Result<std::uint64_t>> answer_with_length(CallNumber call);
 
  private:
   void inherit_files(const std::set<CallNumber>& waiting);

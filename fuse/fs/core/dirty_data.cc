@@ -14,7 +14,7 @@ void DirtyData::recount(InodeState& state) {
 }
 
 void DirtyData::settle(const Purpose& purpose, memo::Outcome::Kind how) {
-  outcomes_.note(purpose.call, how, purpose.ino);
+  outcomes_.note(purpose.call, how, purpose.ino, purpose.copied);
   if (auto inode = purpose.written != 0 ? inodes_.find(purpose.ino) : nullptr)
     inode->written.forget_up_to(purpose.written);
 }

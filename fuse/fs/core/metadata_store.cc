@@ -126,6 +126,7 @@ awaitable<Result<wire::Answer>> MetadataStore::send(const wire::Transaction& tra
     sent.set_opened(opened);
     sent.set_ino(purpose.ino);
     sent.set_written(purpose.written);
+    sent.set_copied(purpose.copied);
     memo = memos_.put(head, transaction);
   };
   const auto check = [&] { return errors_.check_after_rollback(transaction, purpose.call); };

@@ -16,7 +16,7 @@ const Error kElsewise{Errc::not_supported, "server-side copy is not possible for
 
 awaitable<Result<std::uint64_t>> Copying::copy(std::shared_ptr<InodeState> from, std::uint64_t from_offset,
                                                std::shared_ptr<InodeState> to, std::uint64_t to_offset,
-                                               std::uint64_t length) {
+                                               std::uint64_t length, CallNumber call) {
   const auto epoch = core_.errors.epoch();
   CO_TRY_VOID(co_await writes_.commit(from));
   CO_TRY(auto contents, co_await contents_of(*from, from_offset, std::min(length, kCopyBytesMax)));
@@ -38,7 +38,7 @@ awaitable<Result<std::uint64_t>> Copying::copy(std::shared_ptr<InodeState> from,
   CO_TRY_VOID(co_await copy_blocks(to->ino, contents.extents));
   // What programs wrote to the target before this call is committed first: the copy must lie on top of it.
   CO_TRY_VOID(co_await writes_.commit(to));
-  CO_TRY_VOID(co_await commit(std::move(to), std::move(contents), epoch));
+  CO_TRY_VOID(co_await commit(std::move(to), std::move(contents), {.call = call, .copied = copied, .epoch = epoch}));
   co_return copied;
 }
 
@@ -134,7 +134,7 @@ awaitable<Result<void>> Copying::copy_group(Ino to, const Group& group) {
   co_return Result<void>();
 }
 
-awaitable<Result<void>> Copying::commit(std::shared_ptr<InodeState> inode, Contents contents, std::uint64_t epoch) {
+awaitable<Result<void>> Copying::commit(std::shared_ptr<InodeState> inode, Contents contents, Purpose purpose) {
   auto turn = co_await inode->committing.acquire();
   wire::Transaction transaction;
   auto& part = *transaction.add_parts();
@@ -162,7 +162,7 @@ awaitable<Result<void>> Copying::commit(std::shared_ptr<InodeState> inode, Conte
   }
   const bool in_blocks = commit.extents_size() > 0;
   const auto asked = core_.writers.begin_request();
-  auto sent = co_await core_.metadata.transact_data(std::move(transaction), {.epoch = epoch});
+  auto sent = co_await core_.metadata.transact_data(std::move(transaction), std::move(purpose));
   inode->resize_ended(sent.code());
   CO_TRY(auto answer, std::move(sent));
   // Stale: this mount's session was replaced meanwhile, and the blocks belong to the old one.

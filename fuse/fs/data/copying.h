@@ -28,7 +28,8 @@ class Copying {
 
   /// How many bytes were copied, from the first on; at least kCopyBytesMin.
   awaitable<Result<std::uint64_t>> copy(std::shared_ptr<InodeState> from, std::uint64_t from_offset,
-                                        std::shared_ptr<InodeState> to, std::uint64_t to_offset, std::uint64_t length);
+                                        std::shared_ptr<InodeState> to, std::uint64_t to_offset, std::uint64_t length,
+                                        CallNumber call);
 
  private:
   /// These extents will share one new block.
@@ -48,7 +49,7 @@ class Copying {
   awaitable<Result<void>> copy_blocks(Ino to, std::vector<wire::Extent>& extents);
   static std::vector<Group> groups_of(std::vector<wire::Extent>& extents);
   awaitable<Result<void>> copy_group(Ino to, const Group& group);
-  awaitable<Result<void>> commit(std::shared_ptr<InodeState> inode, Contents contents, std::uint64_t epoch);
+  awaitable<Result<void>> commit(std::shared_ptr<InodeState> inode, Contents contents, Purpose purpose);
   /// Below feature::kCopyKeepsPreallocation the holes of a copy release preallocated ranges. This takes them again.
   awaitable<Result<void>> restore_preallocated(const wire::Attr& before, const wire::Attr& after,
                                                RangeSet::Range range);

@@ -7,12 +7,13 @@ void Outcomes::inherit(const std::set<CallNumber>& waiting) {
     if (const auto call = memo.head().call(); waiting.contains(call)) calls_[call] = std::move(memo);
 }
 
-void Outcomes::note(CallNumber call, memo::Outcome::Kind kind, Ino ino) {
+void Outcomes::note(CallNumber call, memo::Outcome::Kind kind, Ino ino, std::uint64_t copied) {
   if (call == 0 || !memos_.kept()) return;
   memo::Head head;
   head.set_call(call);
   head.mutable_outcome()->set_kind(kind);
   head.mutable_outcome()->set_ino(ino);
+  head.mutable_outcome()->set_copied(copied);
   memos_.replace(calls_[call], head);
 }
 

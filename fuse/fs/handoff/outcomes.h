@@ -21,6 +21,7 @@ struct Purpose {
   CallNumber call = 0;         ///< This call has happened.
   Ino ino = 0;                 ///< What it has made, or written.
   std::uint64_t written = 0;   ///< The file's WrittenMemos up to this number are not needed any more.
+  std::uint64_t copied = 0;    ///< The result of the call, if it is copy_file_range(2).
   bool write_through = false;  ///< The call may take a lock, or has O_DSYNC. The journal does not acknowledge it.
   std::shared_ptr<PendingBlocks> pending = nullptr;  ///< The transaction is a commit that names these blocks.
   /// If this is not 0, the transaction fails once its file's handles of this epoch do (WritebackErrors::epoch).
@@ -39,7 +40,7 @@ class Outcomes {
   /// Takes what earlier processes have noted of these calls. All others were answered.
   void inherit(const std::set<CallNumber>& waiting);
 
-  void note(CallNumber call, memo::Outcome::Kind kind = memo::Outcome::DONE, Ino ino = 0);
+  void note(CallNumber call, memo::Outcome::Kind kind = memo::Outcome::DONE, Ino ino = 0, std::uint64_t copied = 0);
   /// The call is IN_JOURNAL, and waits for the arc.
   void note_awaited(CallNumber call, std::uint32_t arc, std::uint64_t position);
   bool has(CallNumber call) const { return calls_.contains(call); }

@@ -194,7 +194,7 @@ awaitable<void> Operations::copy(Request request, Handle from, std::uint64_t fro
                                  std::uint64_t to_offset, std::uint64_t length) {
   auto taken = co_await take_privileges(request, to_ino);
   if (!taken) co_return request.fail(taken.error());
-  auto copied = co_await files_.copy(from, from_offset, to, to_offset, length);
+  auto copied = co_await files_.copy(from, from_offset, to, to_offset, length, request.number());
   // If the error is not_supported, the kernel copies by reading and writing, and still asks the mount the next time.
   if (!copied) co_return request.fail(copied.error());
   co_await invalidator_.settle(to_ino);

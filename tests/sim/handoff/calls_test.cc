@@ -124,6 +124,24 @@ TEST_P(CallInFlight, DoesNotUndoWhatAnotherMountDidAfterSeeingIt) {
   }
 }
 
+TEST_P(CallInFlight, ACopyIsAnsweredWithItsLengthAtWhicheverStepTheWorkerDies) {
+  // The copy extends its own source, so a second one would find more to copy.
+  constexpr std::uint64_t kBytes = 100'000;
+  for (int step = 0;; ++step) {
+    enter_new_directory();
+    file = store("large", kBytes);
+    const auto handle = open(file);
+    const auto before = restarts();
+    kill_worker_at(step);
+    const auto copied = repeated([&] { return files().copy(handle, 0, handle, 4 * kBytes, 2 * kBytes, number); });
+    kill_worker_at({});
+    EXPECT_EQ(copied.value_or(0), kBytes) << step;
+    EXPECT_EQ(stat().size(), 5 * kBytes) << step;
+    release(handle);
+    if (restarts() == before + 2) break;
+  }
+}
+
 TEST_P(CallInFlight, DoesNotHappenOnceItsProgramIsKilled) {
   prepare();
   const auto unchanged = tree();

@@ -355,8 +355,8 @@ awaitable<void> Program::copy(Open& from, Open& to) {
   const auto change = begin_change({{target.ino}, {&target.bytes}, Cached::dirty});
   target.bytes.add(to_offset, to_offset + length, History::kAny, change);
   target.size.add(0, to_offset + length, 1, change);
-  const auto copied = co_await invoke([&](FileSystem& files, CallNumber) {
-    return files.copy(from.handle, from_offset, to.handle, to_offset, length);
+  const auto copied = co_await invoke([&](FileSystem& files, CallNumber call) {
+    return files.copy(from.handle, from_offset, to.handle, to_offset, length, call);
   });
   model_.changes().end(change, copied.code(), {Errc::not_supported});
   target.bytes.retract(change);
