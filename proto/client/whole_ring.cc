@@ -5,6 +5,7 @@
 
 #include "proto/base/at_once.h"
 #include "proto/base/tunable.h"
+#include "proto/client/directory_reader.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/settings.h"
@@ -28,16 +29,11 @@ awaitable<Result<wire::Inode>> read_inode(Client& client, std::uint64_t ino) {
 
 awaitable<Result<wire::QueryAnswer>> read_dir_page(Client& client, DirectoryPlace from, std::uint32_t entries_max) {
   wire::Query query;
-  query.set_at(from.cut);
-  query.mutable_read_partitions()->set_dir(from.dir);
-  CO_TRY(const auto partitioned, co_await client.query(client.arc_of_ino(from.dir), query));
-  std::uint64_t partition = 0;
-  for (const auto start : partitioned.partitions())
-    if (start <= from.hash) partition = std::max<std::uint64_t>(partition, start);
   query.mutable_read_dir()->set_dir(from.dir);
   query.mutable_read_dir()->set_after(cookie_of(from.hash) - 1);
   query.mutable_read_dir()->set_entries_max(entries_max);
-  co_return co_await client.query(arc_of_partition(client.arcs(), from.dir, partition), std::move(query));
+  DirectoryReader reader(client, from.cut);
+  co_return co_await reader.query(std::move(query));
 }
 
 awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& client, ArcNumber arc) {

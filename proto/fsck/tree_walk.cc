@@ -12,7 +12,7 @@
 namespace chordfs::fsck {
 
 namespace {
-/// A split may move the entries between the two queries of a page.
+/// A split may move the entries while they are searched for.
 constexpr int kDirPageAttempts = 3;
 
 awaitable<Result<wire::QueryAnswer>> read_page(ArcQueries& arcs, DirectoryPlace from) {

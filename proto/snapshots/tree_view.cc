@@ -10,7 +10,6 @@ namespace chordfs {
 
 namespace {
 constexpr std::size_t kInodesReadAtOnce = 8;
-constexpr int kPartitionAttempts = 5;
 /// A question costs about as much as so many entries of a listing.
 constexpr std::uint64_t kEntriesPerQuestion = 50;
 
@@ -50,31 +49,17 @@ awaitable<Result<std::optional<wire::QueryAnswer>>> TreeView::ask_about(std::uin
 
 awaitable<Result<wire::QueryAnswer>> TreeView::page(std::uint64_t dir, std::uint64_t after, std::uint32_t entries_max) {
   wire::Query query;
-  query.set_at(cut_);
-  query.set_at_dir(top_);
-  for (int attempt = 1;; ++attempt) {
-    std::uint64_t partition = 0;
-    if (const auto known = partitions_.find(dir); known != partitions_.end())
-      for (const auto from : known->second)
-        if (from <= hash_after(after)) partition = std::max(partition, from);
-    auto& read = *query.mutable_read_dir();
-    read.set_dir(dir);
-    read.set_after(after);
-    read.set_entries_max(entries_max);
-    read.set_plus(true);
-    auto answer = co_await client_.query(arc_of_partition(client_.arcs(), dir, partition), query);
-    if (answer.code() == Errc::elsewhere && attempt < kPartitionAttempts) {
-      query.mutable_read_partitions()->set_dir(dir);
-      answer = co_await client_.query(client_.arc_of_ino(dir), query);
-      if (answer) partitions_[dir].assign(answer->partitions().begin(), answer->partitions().end());
-      if (answer) continue;
-    }
-    // Programs may remove a live directory while it is read.
-    if (cut_ != 0 || !is_removed(answer.code())) co_return answer;
-    wire::QueryAnswer empty;
-    empty.set_end(true);
-    co_return empty;
-  }
+  auto& read = *query.mutable_read_dir();
+  read.set_dir(dir);
+  read.set_after(after);
+  read.set_entries_max(entries_max);
+  read.set_plus(true);
+  auto answer = co_await directories_.query(std::move(query));
+  // Programs may remove a live directory while it is read.
+  if (cut_ != 0 || !is_removed(answer.code())) co_return answer;
+  wire::QueryAnswer empty;
+  empty.set_end(true);
+  co_return empty;
 }
 
 awaitable<Result<void>> TreeView::add(wire::QueryAnswer page, const std::set<std::uint64_t>* only, Entries& entries) {

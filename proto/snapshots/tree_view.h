@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "proto/client/client.h"
+#include "proto/client/directory_reader.h"
 
 namespace chordfs {
 
@@ -65,7 +66,7 @@ class TreeView {
   Client& client_;
   const std::uint64_t top_, cut_;
   std::map<std::uint64_t, std::optional<std::string>> paths_{{top_, ""}};
-  std::map<std::uint64_t, std::vector<std::uint64_t>> partitions_;
+  DirectoryReader directories_{client_, cut_, top_};
   bool lacks_names_ = false;
 };
 

@@ -6,11 +6,14 @@
 #include <set>
 #include <string>
 
+#include "proto/snapshots/catalog.h"
+#include "proto/snapshots/tree_view.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
 #include "tests/sim/scenario_test.h"
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
+#include "tools/sim/scenarios/stage.h"
 
 namespace chordfs {
 namespace {
@@ -75,10 +78,19 @@ class PartitionRepair : public testing::TestWithParam<RolledBack> {
     return std::to_string(number);
   }
 
-  awaitable<std::set<std::string>> list(FileSystem& files) const {
+  static std::set<std::string> names_left() {
+    std::set<std::string> left;
+    for (int i = 0; i < kNames; ++i) left.insert(std::to_string(i));
+    std::erase_if(left, [](const std::string& name) {
+      return name_hash(name) >= kSplitAt && (GetParam() != RolledBack::home || name != upper_name());
+    });
+    return left;
+  }
+
+  static awaitable<std::set<std::string>> list(FileSystem& files, Ino dir) {
     std::set<std::string> names;
     for (std::uint64_t cookie = 0;;) {
-      const auto page = co_await files.read_directory(dir_, cookie, kNames, false);
+      const auto page = co_await files.read_directory(dir, cookie, kNames, false);
       EXPECT_TRUE(page) << page.error().text();
       if (!page || page->empty()) co_return names;
       for (const auto& entry : *page)
@@ -95,15 +107,37 @@ TEST_P(PartitionRepair, WhatIsLeftIsListedAndEveryNameCanBeUsed) {
   Visitor visitor(ring_);
   visitor.run([this](FileSystem& files) -> awaitable<void> {
     co_await split_in_part(files.client());
-    std::set<std::string> all, left;
+    std::set<std::string> all;
     for (int i = 0; i < kNames; ++i) all.insert(std::to_string(i));
-    std::ranges::copy_if(all, std::inserter(left, left.end()), [](const std::string& name) {
-      return name_hash(name) < kSplitAt || (GetParam() == RolledBack::home && name == upper_name());
-    });
-    EXPECT_EQ(co_await list(files), left);
+    const auto left = names_left();
+    EXPECT_EQ(co_await list(files, dir_), left);
     for (const auto& name : all)
       if (!left.contains(name)) EXPECT_TRUE(co_await files.make(dir_, name, {}, {}));
-    EXPECT_EQ(co_await list(files), all);
+    EXPECT_EQ(co_await list(files, dir_), all);
+  });
+}
+
+TEST_P(PartitionRepair, ASnapshotFromBeforeTheRepairShowsWhatIsLeft) {
+  Visitor visitor(ring_);
+  visitor.run([this](FileSystem& files) -> awaitable<void> {
+    auto& client = ring_client_of(files);
+    co_await split_in_part(client);
+    const auto snapshot = (co_await take_snapshot(client, dir_, "early")).value();
+    const auto left = names_left();
+    for (const auto cut : {snapshot.cut(), std::uint64_t{0}}) {
+      TreeView view(client, dir_, cut);
+      const auto entries = co_await view.list(dir_);
+      EXPECT_EQ(entries.value_or(TreeView::Entries()).size(), left.size()) << cut;
+    }
+    const auto snapshots = (co_await files.lookup(dir_, std::string(kSnapshotsName))).value();
+    const auto top = (co_await files.lookup(snapshots.ino(), "early")).value().ino();
+    for (int i = 0; i < kNames; ++i) {
+      const auto name = std::to_string(i);
+      const auto found = co_await files.lookup(top, name);
+      EXPECT_EQ(found && found->ino() != 0, left.contains(name)) << name;
+      EXPECT_TRUE(found || found.code() == Errc::not_found) << name << ": " << found.error().text();
+    }
+    EXPECT_EQ(co_await list(files, top), left);
   });
 }
 
@@ -111,7 +145,7 @@ TEST_P(PartitionRepair, TheDirectoryCanBeMadeImmutableAfterwards) {
   Visitor visitor(ring_);
   visitor.run([this](FileSystem& files) -> awaitable<void> {
     co_await split_in_part(files.client());
-    co_await list(files);
+    co_await list(files, dir_);
     EXPECT_TRUE(co_await files.set_attributes(dir_, {.flags = kFlagImmutable}));
     for (int i = kNames; i < 2 * kNames; ++i)
       EXPECT_EQ((co_await files.make(dir_, std::to_string(i), {}, {})).code(), Errc::not_permitted);

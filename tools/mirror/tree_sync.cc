@@ -352,7 +352,8 @@ class TreeSync {
   const bool is_incremental_ = task_.older.id() != 0;
   TreeView copy_{files_.client(), task_.copy.dir(), task_.copy.cut()};
   /// In a full copy, it tells which names are in the way.
-  TreeView older_ = is_incremental_ ? TreeView(task_.source, task_.older.dir(), task_.older.cut()) : copy_;
+  TreeView older_ = is_incremental_ ? TreeView(task_.source, task_.older.dir(), task_.older.cut())
+                                    : TreeView(files_.client(), task_.copy.dir(), task_.copy.cut());
   TreeView newer_{task_.source, task_.newer.dir(), task_.newer.cut()};
   TreeWalk walk_{runtime_, older_, newer_, transfer_};
   Staging staging_{files_, transfer_, {task_.copy.dir(), fmt::format(".chordfs-mirror-{:016x}", task_.copy.id())}};

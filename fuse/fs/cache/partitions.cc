@@ -32,7 +32,6 @@ awaitable<Result<void>> Partitions::learn(Ino dir, std::optional<std::uint64_t> 
   wire::Query query;
   query.mutable_read_partitions()->set_dir(dir);
   if (missing) query.mutable_read_partitions()->set_missing(*missing);
-  query.set_at(cut_);
   auto answer = co_await client_.query(client_.arc_of_ino(dir), std::move(query));
   const bool gone =
       answer.code() == Errc::not_found || answer.code() == Errc::bad_handle || answer.code() == Errc::not_directory;

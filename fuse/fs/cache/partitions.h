@@ -17,8 +17,7 @@ namespace chordfs::fs {
 
 class Partitions {
  public:
-  /// `cut`: as they were in a snapshot; 0: today.
-  explicit Partitions(Client& client, std::uint64_t cut = 0) : client_(client), cut_(cut) {}
+  explicit Partitions(Client& client) : client_(client) {}
 
   const Client& client() const { return client_; }
   ArcNumber arc_of(const EntryPlace& place);
@@ -43,7 +42,6 @@ class Partitions {
   static constexpr std::size_t kPartitionsKnownMax = 65536;
 
   Client& client_;
-  const std::uint64_t cut_;
   Lru<Ino, std::vector<std::uint64_t>> known_{kPartitionsKnownMax};  ///< Where each partition begins.
 };
 

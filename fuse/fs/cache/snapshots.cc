@@ -194,15 +194,16 @@ awaitable<Result<wire::QueryAnswer>> Snapshots::ask(Ino ino, wire::Query query) 
 
 awaitable<Result<wire::QueryAnswer>> Snapshots::ask_arc(What about, wire::Query query) {
   query = query_at(std::move(query), about.ino, about.cut);
-  if (!partitions_.contains(about.cut)) partitions_.put(about.cut, std::make_shared<Partitions>(client_, about.cut));
-  const auto partitions = *partitions_.find(about.cut);
-  const auto hash = query.has_lookup() ? name_hash(query.lookup().name()) : hash_after(query.read_dir().after());
-  auto sent = query;
-  sent.set_at_dir(about.top);
-  auto answer = co_await client_.look(partitions->arc_of(about.ino, hash), sent);
-  if (answer && static_cast<Errc>(answer->error()) == Errc::elsewhere) {
-    CO_TRY_VOID(co_await partitions->learn(about.ino));
-    answer = co_await client_.look(partitions->arc_of(about.ino, hash), sent);
+  Result<wire::QueryAnswer> answer;
+  if (query.has_lookup() || query.has_read_dir()) {
+    if (!readers_.contains(about.snapshot))
+      readers_.put(about.snapshot, std::make_shared<DirectoryReader>(client_, about.cut, about.top));
+    const auto reader = *readers_.find(about.snapshot);
+    answer = co_await reader->look(query);
+  } else {
+    auto sent = query;
+    sent.set_at_dir(about.top);
+    answer = co_await client_.look(client_.arc_of_ino(about.ino), std::move(sent));
   }
   if (!answer) co_return answer;
   if (answer->error() == 0 || static_cast<Errc>(answer->error()) == Errc::not_found) remember(about, query, *answer);

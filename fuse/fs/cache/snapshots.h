@@ -13,11 +13,11 @@
 #include <optional>
 #include <string>
 
-#include "fuse/fs/cache/partitions.h"
 #include "fuse/fs/handoff/memos.h"
 #include "fuse/fs/ino.h"
 #include "proto/base/lru.h"
 #include "proto/client/client.h"
+#include "proto/client/directory_reader.h"
 
 namespace chordfs::fs {
 
@@ -75,8 +75,8 @@ class Snapshots {
   Memos& memos_;
   boost::unordered_flat_map<Ino, Number> numbers_;
   Lru<std::string, wire::QueryAnswer> answers_;  ///< By the query as it was sent.
-  static constexpr std::size_t kCutsKnownMax = 16;
-  Lru<std::uint64_t, std::shared_ptr<Partitions>> partitions_{kCutsKnownMax};  ///< By cut.
+  static constexpr std::size_t kReadersMax = 16;
+  Lru<std::uint64_t, std::shared_ptr<DirectoryReader>> readers_{kReadersMax};  ///< By the snapshot's ID.
 };
 
 }  // namespace chordfs::fs

@@ -1,0 +1,57 @@
+#pragma once
+// A DirectoryReader sends lookups and listings to the right partition of a split directory, and changes nothing.
+//
+// `chordfs recover` may roll arcs back to different moments, and so leave a gap between the partitions that a
+// directory's inode lists. A mount has the gap repaired, but a snapshot keeps it. So this reader answers as the
+// repaired directory would: from the unlisted partition if there is one, and else without any names. Thread: the
+// Runtime's. Errors: those of Client. Limits: kPartitionsKnownMax partitions of all directories together.
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "proto/base/lru.h"
+#include "proto/client/client.h"
+
+namespace chordfs {
+
+class DirectoryReader {
+ public:
+  /// The first name hash of each partition, in order.
+  using PartitionList = std::vector<std::uint64_t>;
+  /// The name hashes [from, last], which no listed partition has.
+  struct Gap {
+    std::uint64_t from = 0, last = 0;
+    bool has_partition = false;  ///< An unlisted one begins at `from`.
+  };
+
+  /// Reads the snapshot of directory `top` that has this cut, or today's tree if `cut` is 0.
+  explicit DirectoryReader(Client& client, std::uint64_t cut = 0, std::uint64_t top = 0)
+      : client_(client), cut_(cut), top_(top) {}
+  DirectoryReader(const DirectoryReader&) = delete;
+  DirectoryReader& operator=(const DirectoryReader&) = delete;
+
+  /// As Client::look(), for a Lookup or a ReadDir.
+  awaitable<Result<wire::QueryAnswer>> look(wire::Query query);
+  /// Calls look(), and returns an error of the tree as an Error.
+  awaitable<Result<wire::QueryAnswer>> query(wire::Query query);
+  /// Asks the directory's inode. One that is not split has the single partition 0.
+  awaitable<Result<PartitionList>> list_partitions(std::uint64_t dir);
+  /// Returns nothing if a listed partition has the hash. A split that runs meanwhile gives a gap with a partition.
+  awaitable<Result<std::optional<Gap>>> find_gap(std::uint64_t dir, const PartitionList& listed, std::uint64_t hash);
+
+ private:
+  static constexpr std::size_t kPartitionsKnownMax = 65536;
+
+  /// Asks the partition that begins at `from`.
+  awaitable<Result<wire::QueryAnswer>> ask(std::uint64_t dir, std::uint64_t from, wire::Query query);
+  awaitable<Result<bool>> has_hash(std::uint64_t dir, std::uint64_t from, std::uint64_t hash);
+  /// Returns the first hash after the partition, which is known to lack the hash `lacking`.
+  awaitable<Result<std::uint64_t>> find_end(std::uint64_t dir, std::uint64_t from, std::uint64_t lacking);
+
+  Client& client_;
+  const std::uint64_t cut_, top_;
+  Lru<std::uint64_t, PartitionList> known_{kPartitionsKnownMax};
+};
+
+}  // namespace chordfs
