@@ -8,13 +8,14 @@
 #include <system_error>
 
 #include "fuse/mount/caller/system_call.h"
+#include "proto/base/process/mount_table.h"
 
 namespace chordfs::mount {
 
 std::optional<std::uint64_t> cached_size(const std::string& path, const FileId& file) {
   struct statx found{};
   if (statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_INO | STATX_SIZE, &found) != 0) return std::nullopt;
-  if (found.stx_ino != file.ino || fmt::format("{}:{}", found.stx_dev_major, found.stx_dev_minor) != file.device)
+  if (found.stx_ino != file.ino || device_text(found.stx_dev_major, found.stx_dev_minor) != file.device)
     return std::nullopt;
   return found.stx_size;
 }

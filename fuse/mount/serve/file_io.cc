@@ -29,7 +29,8 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
     bytes = co_await files_.read(info.fh, offset, size);
   }
   if (!bytes) co_return request.fail(bytes.error());
-  if (bytes->size() < size && !co_await locked.prepare_short_reply()) co_return request.finish(EAGAIN);
+  if (bytes->size() < size && locked.is_crossed() && !co_await locked.prepare_short_reply())
+    co_return request.finish(EAGAIN);
   // It is not known whether the kernel would still take these bytes, and the twins have to match its pages.
   if (files_.is_abandoned(request.number())) co_return request.finish(EINTR);
   if (!is_writable(ino))

@@ -334,10 +334,7 @@ awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::
   if (!is_unlock) {
     // The drop for a change that this mount already knows of may be stuck behind the write-back of mapped pages.
     co_await invalidator_.finish_drops(ino);
-    co_await sizes_.raise(ino, *old);
-    // An earlier worker may have seen the change.
-    if (*old || (file && file->has_changed) || memos_.generation() > 0)
-      co_await size_lowerer_.lower(ino, request.process());
+    co_await sizes_.correct(ino, request.process(), *old);
   }
   co_await finish(std::move(request), ino, {});
 }
@@ -365,8 +362,9 @@ awaitable<void> Operations::release_handle(Ino ino, Handle handle) {
   rests_.erase(handle);
   twins_.released(ino, handle);
   co_await files_.release(handle);
-  if (!is_writable(ino)) twins_.forget(ino);
-  if (!files_.open_state(ino)) size_lowerer_.closed(ino);
+  const auto file = files_.open_state(ino);
+  if (!file || !file->is_writable) twins_.forget(ino);
+  if (!file) sizes_.closed(ino);
 }
 
 awaitable<void> Operations::release(Request request, Ino ino, Handle handle) {

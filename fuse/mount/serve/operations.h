@@ -12,18 +12,17 @@
 #include <string>
 
 #include "fuse/fs/filesystem.h"
-#include "fuse/mount/kernel/direct_reads.h"
-#include "fuse/mount/kernel/direct_writes.h"
 #include "fuse/mount/kernel/directory.h"
 #include "fuse/mount/kernel/flags.h"
-#include "fuse/mount/kernel/invalidator.h"
 #include "fuse/mount/kernel/moved_names.h"
-#include "fuse/mount/kernel/page_twins.h"
 #include "fuse/mount/kernel/request.h"
-#include "fuse/mount/kernel/size_raiser.h"
 #include "fuse/mount/kernel/subtree.h"
+#include "fuse/mount/page_cache/direct_reads.h"
+#include "fuse/mount/page_cache/direct_writes.h"
+#include "fuse/mount/page_cache/invalidator.h"
+#include "fuse/mount/page_cache/kernel_sizes.h"
+#include "fuse/mount/page_cache/page_twins.h"
 #include "fuse/mount/restart/unanswered.h"
-#include "fuse/mount/serve/size_lowerer.h"
 #include "proto/base/bytes.h"
 
 namespace chordfs::mount {
@@ -48,12 +47,13 @@ class Operations {
         moved_names_(moved_names),
         is_all_direct_(caching.direct_io),
         twins_(memos, caching.cache_bytes / kCachePerTwinByte),
+        sizes_(files, invalidator, direct_reads_, memos.generation() > 0),
         memos_(memos),
         subtree_(subtree) {}
   Operations(const Operations&) = delete;
 
   /// `device` is the mount's "MAJOR:MINOR".
-  void start(std::string device) { size_lowerer_.start(std::move(device)); }
+  void start(std::string device) { sizes_.start(std::move(device)); }
   /// Takes what earlier servers knew of the handles that the kernel has got.
   void inherit(const Unanswered& requests);
 
@@ -164,8 +164,7 @@ class Operations {
   };
   Lru<pid_t, FailedLookup> failed_lookups_{kThreadsMax};
   DirectReads direct_reads_{files_.client().runtime()};
-  SizeRaiser sizes_{files_, invalidator_, direct_reads_};
-  SizeLowerer size_lowerer_{files_, invalidator_};
+  KernelSizes sizes_;
   DirectWrites direct_writes_;
   Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   Lru<pid_t, std::pair<uid_t, Time>> users_{kThreadsMax};

@@ -14,9 +14,9 @@
 #include <thread>
 #include <vector>
 
-#include "fuse/mount/kernel/invalidator.h"
 #include "fuse/mount/kernel/kernel_inodes.h"
 #include "fuse/mount/kernel/libfuse.h"
+#include "fuse/mount/page_cache/invalidator.h"
 #include "fuse/mount/restart/receive_buffer.h"
 #include "fuse/mount/serve/callbacks.h"
 #include "fuse/mount/serve/interrupted_calls.h"

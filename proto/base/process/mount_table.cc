@@ -72,4 +72,8 @@ std::optional<MountEntry> mount_of(const std::string& path) {
   return top;
 }
 
+std::string device_text(unsigned major_number, unsigned minor_number) {
+  return std::to_string(major_number) + ":" + std::to_string(minor_number);
+}
+
 }  // namespace chordfs

@@ -19,6 +19,9 @@ struct MountEntry {
   std::string source;
 };
 
+/// Returns a device number as MountEntry has it.
+std::string device_text(unsigned major_number, unsigned minor_number);
+
 /// The source of a ChordFS mount is NODE[,NODE...][:/DIRECTORY], as in the first field of fstab.
 struct MountSource {
   std::string nodes;

@@ -1,8 +1,8 @@
 #include <fcntl.h>
 #include <gtest/gtest.h>
 
-#include "fuse/mount/kernel/direct_reads.h"
-#include "fuse/mount/kernel/direct_writes.h"
+#include "fuse/mount/page_cache/direct_reads.h"
+#include "fuse/mount/page_cache/direct_writes.h"
 #include "tools/sim/world/world.h"
 
 namespace chordfs::mount {

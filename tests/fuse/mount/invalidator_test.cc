@@ -1,4 +1,4 @@
-#include "fuse/mount/kernel/invalidator.h"
+#include "fuse/mount/page_cache/invalidator.h"
 
 #include <gtest/gtest.h>
 

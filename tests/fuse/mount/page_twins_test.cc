@@ -1,4 +1,4 @@
-#include "fuse/mount/kernel/page_twins.h"
+#include "fuse/mount/page_cache/page_twins.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

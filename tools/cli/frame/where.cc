@@ -63,7 +63,7 @@ LastDirectory last_directory(LocalPath path) {
 /// Returns the ring's mount that a resolved path lies in. The device tells a mount from those that it hides.
 const MountEntry* mount_of(const LocalPath& path, const std::vector<MountEntry>& table) {
   const auto status = last_directory(path).status;
-  const auto device = status ? fmt::format("{}:{}", major(status->st_dev), minor(status->st_dev)) : std::string();
+  const auto device = status ? device_text(major(status->st_dev), minor(status->st_dev)) : std::string();
   const MountEntry* best = nullptr;
   for (const auto& mount : table)
     if ((!status || mount.device == device) && is_below(path, mount.point) &&

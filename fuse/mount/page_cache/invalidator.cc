@@ -1,4 +1,4 @@
-#include "fuse/mount/kernel/invalidator.h"
+#include "fuse/mount/page_cache/invalidator.h"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -65,7 +65,6 @@ void Invalidator::Locked::release() {
 }
 
 awaitable<bool> Invalidator::Locked::prepare_short_reply() {
-  if (!owner_ || !(range_->skipped || owner_->has_background_drop(file_->first))) co_return true;
   // Only read-ahead asks for several pages, and no program sees its errors (filemap_update_page).
   if (range_->end - range_->begin <= page_bytes()) {
     if (range_->skipped) owner_->drop_pages_later(file_->first);
@@ -120,10 +119,10 @@ Invalidator::Jobs Invalidator::begin(Ino ino, const File& file, std::uint64_t fr
     from = std::max(from, range.end);
     const bool read_too = std::ranges::any_of(
         locked, [&](const Range& other) { return other.surely && other.begin < range.end && range.begin < other.end; });
-    if (!range.surely && !read_too) jobs.push_back(begin(ino, {range}, false));
+    if (!range.surely && !read_too) jobs.push_back(begin_drop(ino, {range}));
   }
   others.push_back({from, 0});
-  jobs.push_back(begin(ino, std::move(others), false));
+  jobs.push_back(begin_drop(ino, std::move(others)));
   return jobs;
 }
 
@@ -224,7 +223,17 @@ void Invalidator::drop_pages_later(Ino ino) {
   if (ending_) return;
   auto& drops = later_[ino];
   drops.once_more = !drops.jobs.empty();
-  if (!drops.once_more) drops.jobs.push_back(begin(ino, {{}}, true));
+  if (!drops.once_more) begin_background_drop(ino);
+}
+
+void Invalidator::begin_background_drop(Ino ino) {
+  const auto on_done = [this, ino](Job& job) {
+    auto& drops = later_.at(ino);
+    std::erase_if(drops.jobs, [&](const auto& one) { return one.get() == &job; });
+    if (std::exchange(drops.once_more, false) && !ending_) begin_background_drop(ino);
+    if (drops.jobs.empty()) later_.erase(ino);
+  };
+  later_[ino].jobs.push_back(enqueue([this, ino] { kernel_.drop(ino, 0, 0); }, on_done));
 }
 
 /// The kernel invalidates the attributes before it waits for any page (fuse_reverse_inval_inode).
@@ -236,7 +245,7 @@ awaitable<void> Invalidator::settle(Ino ino) {
     auto& drops = found->second;
     // The first drop may be waiting for a page of this very call.
     if (drops.jobs.size() < kBackgroundDropsPerFile && std::exchange(drops.once_more, false))
-      drops.jobs.push_back(begin(ino, {{}}, true));
+      begin_background_drop(ino);
     else if (std::ranges::all_of(drops.jobs, is_waiting))
       co_return;
     co_await progress_.wait_for(runtime_, kSettleLookEvery);
@@ -246,21 +255,25 @@ awaitable<void> Invalidator::settle(Ino ino) {
 awaitable<void> Invalidator::raise_size(Ino ino, std::uint64_t size) {
   if (ending_) co_return;
   // Each job may block a thread for as long as the last page is locked.
-  const auto [first, last] = raises_.equal_range(ino);
-  if (std::none_of(first, last, [size](const auto& one) { return one.second->size == size; }))
-    raises_.emplace(ino, begin(ino, {}, false, size));
+  if (auto& job = raises_[ino][size]; !job)
+    job = enqueue([this, ino, size] { kernel_.raise_size(ino, size); },
+                  [this, ino, size](Job&) {
+                    raises_.at(ino).erase(size);
+                    if (raises_.at(ino).empty()) raises_.erase(ino);
+                  });
   co_await wait_for_raise(ino);
 }
 
 awaitable<void> Invalidator::throttle_raises(Ino ino) {
-  while (raises_.count(ino) >= kRaisesPerFile && !ending_) co_await progress_.wait_for(runtime_, kLookEvery);
+  while (raises_.contains(ino) && raises_.at(ino).size() >= kRaisesPerFile && !ending_)
+    co_await progress_.wait_for(runtime_, kLookEvery);
 }
 
 /// The kernel raises the size before it waits for the page.
 awaitable<void> Invalidator::wait_for_raise(Ino ino) {
-  Jobs jobs;
-  for (auto [raise, last] = raises_.equal_range(ino); raise != last; ++raise) jobs.push_back(raise->second);
-  for (const auto& job : jobs)
+  if (!raises_.contains(ino)) co_return;
+  const auto raises = raises_.at(ino);
+  for (const auto& [size, job] : raises)
     while (!job->done) {
       co_await progress_.wait_for(runtime_, kLookEvery);
       if (!job->done && is_blocked(*job)) break;
@@ -269,32 +282,29 @@ awaitable<void> Invalidator::wait_for_raise(Ino ino) {
 
 // ---- Threads ----
 
-std::shared_ptr<Invalidator::Job> Invalidator::begin(Ino ino, std::vector<Range> ranges, bool later,
-                                                     std::uint64_t size) {
-  auto job = std::make_shared<Job>();
-  job->ino = ino;
-  job->ranges = std::move(ranges);
-  job->later = later;
-  job->size = size;
-  enqueue(job);
-  return job;
+std::shared_ptr<Invalidator::Job> Invalidator::begin_drop(Ino ino, std::vector<Range> ranges) {
+  return enqueue([this, ino, ranges = std::move(ranges)] {
+    for (const auto& range : ranges) kernel_.drop(ino, range.begin, range.end);
+  });
 }
 
 awaitable<void> Invalidator::call(std::function<void()> system_call) {
   if (ending_) co_return;
-  const auto job = std::make_shared<Job>();
-  job->call = std::move(system_call);
-  enqueue(job);
+  const auto job = enqueue(std::move(system_call));
   while (!job->done) co_await progress_.wait();
 }
 
-void Invalidator::enqueue(std::shared_ptr<Job> job) {
+std::shared_ptr<Invalidator::Job> Invalidator::enqueue(std::function<void()> work, std::function<void(Job&)> on_done) {
+  auto job = std::make_shared<Job>();
+  job->work = std::move(work);
+  job->on_done = std::move(on_done);
   {
     std::lock_guard lock(mutex_);
-    jobs_.push_back(std::move(job));
+    jobs_.push_back(job);
     if (idle_ < jobs_.size() && threads_.size() < kInvalidatorThreads) threads_.emplace_back([this] { run(); });
   }
   something_.notify_one();
+  return job;
 }
 
 void Invalidator::run() {
@@ -312,27 +322,18 @@ void Invalidator::run() {
     jobs_.pop_front();
     lock.unlock();
     job->thread = gettid();
-    if (job->call) job->call();
-    if (job->size != 0) kernel_.raise_size(job->ino, job->size);
-    for (const auto& range : job->ranges) kernel_.drop(job->ino, range.begin, range.end);
-    asio::post(runtime_.executor(), [this, job] { finished(*job); });
+    job->work();
+    asio::post(runtime_.executor(), [this, job] {
+      job->done = true;
+      progress_.notify_all();
+      if (job->on_done) job->on_done(*job);
+    });
     lock.lock();
   }
   asio::post(runtime_.executor(), [this] {
     ++ended_;
     progress_.notify_all();
   });
-}
-
-void Invalidator::finished(Job& job) {
-  job.done = true;
-  progress_.notify_all();
-  if (job.size != 0) std::erase_if(raises_, [&](const auto& one) { return one.second.get() == &job; });
-  if (!job.later) return;
-  auto& drops = later_.at(job.ino);
-  std::erase_if(drops.jobs, [&](const auto& one) { return one.get() == &job; });
-  if (std::exchange(drops.once_more, false) && !ending_) drops.jobs.push_back(begin(job.ino, {{}}, true));
-  if (drops.jobs.empty()) later_.erase(job.ino);
 }
 
 awaitable<void> Invalidator::stop() {

@@ -1,4 +1,4 @@
-#include "fuse/mount/kernel/direct_writes.h"
+#include "fuse/mount/page_cache/direct_writes.h"
 
 #include <algorithm>
 #include <string>

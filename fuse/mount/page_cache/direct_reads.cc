@@ -1,4 +1,4 @@
-#include "fuse/mount/kernel/direct_reads.h"
+#include "fuse/mount/page_cache/direct_reads.h"
 
 #include <fcntl.h>
 

@@ -129,9 +129,11 @@ class Invalidator {
     void release();
     /// Something was written past these pages since the last call: what was read for them is to be read again.
     bool is_old() { return owner_ && std::exchange(range_->old, false); }
-    /// Call this before a short reply to a read. The kernel ignores the end of file in a reply that an invalidation has
-    /// crossed, and shows the padding up to its outdated size. Returns false if the read is to fail instead, which has
-    /// the kernel repeat it.
+    /// The kernel ignores the end of file in the reply to a read that an invalidation has crossed, and shows the
+    /// padding up to its outdated size.
+    bool is_crossed() const { return owner_ && (range_->skipped || owner_->has_background_drop(file_->first)); }
+    /// Call this before a short reply to a crossed read. Returns false if the read is to fail instead, which has the
+    /// kernel repeat it.
     awaitable<bool> prepare_short_reply();
 
    private:
@@ -146,14 +148,11 @@ class Invalidator {
 
  private:
   struct Job {
-    Ino ino = 0;
-    std::vector<Range> ranges;
-    bool later = false;
-    std::uint64_t size = 0;  ///< If this is not 0, the file's size is raised to it.
-    std::function<void()> call;
-    std::atomic<pid_t> thread = 0;  ///< Once it has begun.
-    bool done = false;              ///< The Runtime's thread's.
-    int waits = 0;                  ///< For how many looks in a row.
+    std::function<void()> work;
+    std::function<void(Job&)> on_done;  ///< The Runtime's thread calls this.
+    std::atomic<pid_t> thread = 0;      ///< Once it has begun.
+    bool done = false;                  ///< The Runtime's thread's.
+    int waits = 0;                      ///< For how many looks in a row.
   };
   using Jobs = std::vector<std::shared_ptr<Job>>;
   /// The drops of a file that nobody waits for.
@@ -174,10 +173,10 @@ class Invalidator {
   /// Looks at the job's thread once more. Returns true if it waits for a page that a request keeps locked.
   bool is_blocked(Job& job);
   awaitable<void> wait_for_written_back(Files::iterator file);
-  std::shared_ptr<Job> begin(Ino ino, std::vector<Range> ranges, bool later, std::uint64_t size = 0);
-  void enqueue(std::shared_ptr<Job> job);
+  std::shared_ptr<Job> begin_drop(Ino ino, std::vector<Range> ranges);
+  void begin_background_drop(Ino ino);
+  std::shared_ptr<Job> enqueue(std::function<void()> work, std::function<void(Job&)> on_done = {});
   void run();
-  void finished(Job& job);
 
   Runtime& runtime_;
   Kernel kernel_;
@@ -187,8 +186,8 @@ class Invalidator {
   Signal progress_;
   std::vector<std::thread> threads_;
   std::map<Ino, Background> later_;
-  std::multimap<Ino, std::shared_ptr<Job>> raises_;
-  std::size_t ended_ = 0;  ///< Threads.
+  std::map<Ino, std::map<std::uint64_t, std::shared_ptr<Job>>> raises_;  ///< By the size that they raise to.
+  std::size_t ended_ = 0;                                                ///< Threads.
   std::mutex mutex_;
   std::condition_variable something_;
   std::deque<std::shared_ptr<Job>> jobs_;  ///< Guarded by mutex_, as are:

@@ -1,0 +1,79 @@
+#include "fuse/mount/page_cache/kernel_sizes.h"
+
+#include <memory>
+#include <optional>
+
+#include "fuse/mount/caller/descriptors.h"
+
+namespace chordfs::mount {
+
+namespace {
+/// An invalidation may cross the reply with the attributes too.
+constexpr int kFetchAttempts = 40;
+
+struct CachedSize {
+  std::string descriptor;
+  std::optional<std::uint64_t> bytes;
+};
+}  // namespace
+
+awaitable<void> KernelSizes::raise(Ino ino, bool were_pages_dropped) {
+  co_await invalidator_.throttle_raises(ino);
+  auto file = files_.open_state(ino);
+  if (!file || !(were_pages_dropped || file->has_changed || direct_reads_.is_changing(ino))) co_return;
+  if (const auto* raised = size_raised_at_.find(ino); raised != nullptr && *raised == file->version) co_return;
+  // An outdated last page would show its padding as contents. A size that comes in a reply drops that page instead.
+  if (file->has_lapsed_pages && !were_pages_dropped) co_return;
+  if (invalidator_.has_background_drop(ino)) co_await invalidator_.drop_pages_if_any(ino);
+  file = files_.open_state(ino);
+  if (!file || file->size == 0) co_return;
+  co_await invalidator_.raise_size(ino, file->size);
+  size_raised_at_.put(ino, file->version);
+}
+
+bool KernelSizes::has_only_grown(const wire::Attr& attr) {
+  const auto* before = replied_.find(attr.ino());
+  return before == nullptr || (before->size <= attr.size() && before->permissions == summary_of(attr).permissions);
+}
+
+awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_dropped) {
+  co_await raise(ino, were_pages_dropped);
+  const auto file = files_.open_state(ino);
+  if (file && (were_pages_dropped || file->has_changed || is_restarted_) && needs_check(ino, thread))
+    co_await lower(ino, thread);
+}
+
+bool KernelSizes::needs_check(Ino ino, pid_t thread) {
+  const auto file = files_.open_state(ino);
+  if (!file || thread == 0 || device_.empty()) return false;
+  const auto* last = checks_.find(ino);
+  return last == nullptr || last->generation != file->generation ||
+         (last->failed_for != 0 && last->failed_for != thread);
+}
+
+awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
+  const auto turn = co_await fetches_.acquire();
+  // A raise in flight may have the size from before the truncation.
+  co_await invalidator_.wait_for_raise(ino);
+  if (!needs_check(ino, thread)) co_return;
+  const FileId id{device_, files_.st_ino_of(ino)};
+  // The other thread shares this, because the call may be cancelled.
+  const auto size = std::make_shared<CachedSize>();
+  auto file = files_.open_state(ino);
+  for (int attempt = 0; file && attempt <= kFetchAttempts; ++attempt) {
+    const auto generation = file->generation;
+    co_await invalidator_.call([=] {
+      if (attempt == 0) size->descriptor = find_descriptor(thread, id);
+      const bool is_usable = attempt == 0 || revalidate_attributes(size->descriptor);
+      size->bytes = is_usable ? cached_size(size->descriptor, id) : std::nullopt;
+    });
+    file = files_.open_state(ino);
+    if (file && size->descriptor.empty()) checks_.put(ino, {generation, thread});
+    if (!file || !size->bytes) co_return;
+    if (*size->bytes > file->size) continue;
+    checks_.put(ino, {generation});
+    co_return;
+  }
+}
+
+}  // namespace chordfs::mount

@@ -1,0 +1,74 @@
+#pragma once
+// KernelSizes corrects the kernel's size of open files that other hosts change. The kernel ignores the size in a reply
+// that an invalidation has crossed.
+//
+// - A size that is too small would end a read early, so a larger one is also sent as a notification.
+// - No notification lowers a size, and with one that is too large a program gets zeros (fuse_read_update_size). So
+//   before a lock is granted, the kernel is made to fetch the attributes until it has the right size. A read cannot do
+//   the same: the fetch would wait for the read's page, and zero its tail when the program's next write may be using
+//   it.
+//
+// Owner: Operations. Thread: the Runtime's. Limits: to lower a size, /proc must show the caller's descriptor.
+
+#include <sys/types.h>
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "fuse/fs/filesystem.h"
+#include "fuse/mount/page_cache/direct_reads.h"
+#include "fuse/mount/page_cache/invalidator.h"
+
+namespace chordfs::mount {
+
+class KernelSizes {
+ public:
+  /// `is_restarted`: an earlier worker may have seen changes that this one does not know of.
+  KernelSizes(FileSystem& files, Invalidator& invalidator, DirectReads& direct_reads, bool is_restarted)
+      : files_(files), invalidator_(invalidator), direct_reads_(direct_reads), is_restarted_(is_restarted) {}
+
+  /// `device` is the mount's "MAJOR:MINOR".
+  void start(std::string device) { device_ = std::move(device); }
+  /// Raises the kernel's size of a file that other mounts are changing to the one that this mount knows.
+  awaitable<void> raise(Ino ino, bool were_pages_dropped);
+  /// Raises or lowers the size for a thread that is about to get a lock. Its call must keep no page locked.
+  awaitable<void> correct(Ino ino, pid_t thread, bool were_pages_dropped);
+  /// The kernel gets these attributes.
+  void note_reply(const wire::Attr& attr) { replied_.put(attr.ino(), summary_of(attr)); }
+  /// A raise makes the kernel ignore the reply, which it needs for a smaller size and for its permission checks.
+  bool has_only_grown(const wire::Attr& attr);
+  /// The file has no handle left.
+  void closed(Ino ino) { checks_.erase(ino); }
+
+ private:
+  static constexpr std::size_t kFilesMax = 1024;
+  /// Each takes one of the Invalidator's threads, and the reply that it waits for may need another.
+  static constexpr std::size_t kFetchesMax = kInvalidatorThreads / 4;
+  struct Summary {
+    std::uint64_t size = 0;
+    std::array<std::uint32_t, 3> permissions{};
+  };
+  /// The last attempt to lower a file's size.
+  struct Check {
+    std::uint64_t generation = 0;
+    pid_t failed_for = 0;  ///< Unless this is 0, no descriptor of this thread was found. Another thread may have one.
+  };
+  static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
+
+  bool needs_check(Ino ino, pid_t thread);
+  awaitable<void> lower(Ino ino, pid_t thread);
+
+  FileSystem& files_;
+  Invalidator& invalidator_;
+  DirectReads& direct_reads_;
+  const bool is_restarted_;
+  std::string device_;
+  Semaphore fetches_{kFetchesMax};
+  Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.
+  Lru<Ino, Summary> replied_{kFilesMax};
+  Lru<Ino, Check> checks_{kFilesMax};
+};
+
+}  // namespace chordfs::mount
