@@ -3,37 +3,79 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include <array>
+#include <cstddef>
+#include <cstring>
 #include <filesystem>
 #include <system_error>
 
 #include "fuse/mount/caller/system_call.h"
+#include "proto/base/at_end.h"
 #include "proto/base/process/mount_table.h"
 
 namespace chordfs::mount {
 
-std::optional<std::uint64_t> cached_size(const std::string& path, const FileId& file) {
+namespace {
+/// FILEID_INO64_GEN of linux/exportfs.h, which fuse_encode_fh() writes.
+constexpr int kFuseHandleType = 0x81;
+
+/// Makes no request. Returns nothing for a file on another device.
+std::optional<struct statx> cached_status(int base, const std::string& path, int flags, const std::string& device) {
   struct statx found{};
-  if (statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_INO | STATX_SIZE, &found) != 0) return std::nullopt;
-  if (found.stx_ino != file.ino || device_text(found.stx_dev_major, found.stx_dev_minor) != file.device)
+  if (statx(base, path.c_str(), flags | AT_STATX_DONT_SYNC, STATX_INO | STATX_SIZE, &found) != 0 ||
+      device_text(found.stx_dev_major, found.stx_dev_minor) != device)
     return std::nullopt;
-  return found.stx_size;
+  return found;
 }
+
+std::optional<std::uint64_t> size_at(int base, const std::string& path, const FileId& file, Freshness freshness) {
+  const int flags = base == AT_FDCWD ? 0 : AT_EMPTY_PATH;
+  struct statx reply{};
+  if (freshness == Freshness::revalidated &&
+      statx(base, path.c_str(), flags | AT_STATX_FORCE_SYNC, STATX_SIZE, &reply) != 0)
+    return std::nullopt;
+  const auto status = cached_status(base, path, flags, file.device);
+  return status && status->stx_ino == file.ino ? std::optional<std::uint64_t>(status->stx_size) : std::nullopt;
+}
+
+int open_by_handle(int top, const FileHandle& handle) {
+  const std::array words{static_cast<std::uint32_t>(handle.node >> 32U), static_cast<std::uint32_t>(handle.node),
+                         static_cast<std::uint32_t>(handle.generation)};
+  alignas(file_handle) std::array<std::byte, sizeof(file_handle) + sizeof(words)> buffer{};
+  auto* encoded = new (buffer.data()) file_handle{.handle_bytes = sizeof(words), .handle_type = kFuseHandleType};
+  std::memcpy(&buffer[sizeof(file_handle)], words.data(), sizeof(words));
+  return open_by_handle_at(top, encoded, O_PATH | O_CLOEXEC);
+}
+}  // namespace
 
 std::string find_descriptor(pid_t thread, const FileId& file) {
   const auto directory = fmt::format("/proc/{}/fd", thread);
   // The thread may have thousands, but fcntl(2) and flock(2) name theirs first.
   if (const auto call = system_call_of(thread))
-    if (auto path = fmt::format("{}/{}", directory, call->arguments[0]); cached_size(path, file)) return path;
+    if (auto path = fmt::format("{}/{}", directory, call->arguments[0]); kernel_size(path, file, Freshness::cached))
+      return path;
   std::error_code error;
   for (std::filesystem::directory_iterator one(directory, error), end; one != end; one.increment(error))
-    if (cached_size(one->path(), file)) return one->path();
+    if (kernel_size(one->path(), file, Freshness::cached)) return one->path();
   return {};
 }
 
-bool revalidate_attributes(const std::string& path) {
-  struct statx ignored{};
-  return statx(AT_FDCWD, path.c_str(), AT_STATX_FORCE_SYNC, STATX_SIZE, &ignored) == 0;
+std::optional<std::uint64_t> kernel_size(const std::string& path, const FileId& file, Freshness freshness) {
+  return size_at(AT_FDCWD, path, file, freshness);
+}
+
+std::optional<std::uint64_t> kernel_size(const FileHandle& handle, const FileId& file, Freshness freshness) {
+  // Another filesystem may have been mounted over this one.
+  if (!cached_status(AT_FDCWD, handle.mount_point, AT_NO_AUTOMOUNT, file.device)) return std::nullopt;
+  const int top = open(handle.mount_point.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (top < 0) return std::nullopt;
+  const int opened = open_by_handle(top, handle);
+  close(top);
+  if (opened < 0) return std::nullopt;
+  const AtEnd closing([opened] { close(opened); });
+  return size_at(opened, "", file, freshness);
 }
 
 }  // namespace chordfs::mount

@@ -1,6 +1,6 @@
 #pragma once
-// The mount reaches an inode in its own kernel through a descriptor of the calling thread: /proc/TID/fd/N.
-// These functions are not for the event loop: a link in /proc may wait for an execve(2) that waits for this mount.
+// The mount reaches an inode in its own kernel through a descriptor of the calling thread, /proc/TID/fd/N, or else by
+// its file handle. These functions are not for the event loop: they may wait for this mount.
 
 #include <sys/types.h>
 
@@ -15,12 +15,21 @@ struct FileId {
   std::uint64_t ino = 0;
 };
 
-/// Returns the size that the kernel has cached, without a request. Returns nothing unless `path` leads to this file.
-std::optional<std::uint64_t> cached_size(const std::string& path, const FileId& file);
+/// The kernel knows a file of the FUSE mount at `mount_point` under these numbers.
+struct FileHandle {
+  std::string mount_point;
+  std::uint64_t node = 0, generation = 0;
+};
+
+/// With `revalidated` the kernel asks for the attributes first. It waits for the reply, and then for locked pages.
+enum class Freshness : std::uint8_t { cached, revalidated };
+
 /// Returns an empty path if the thread has no descriptor of the file, or the mount may not see it.
 std::string find_descriptor(pid_t thread, const FileId& file);
-/// Has the kernel ask for the file's attributes. It waits for the reply, and then for locked pages. Returns false if
-/// that has failed.
-bool revalidate_attributes(const std::string& path);
+/// Returns the size in the kernel's inode, which ignores some replies. Returns nothing unless `path` leads to this
+/// file.
+std::optional<std::uint64_t> kernel_size(const std::string& path, const FileId& file, Freshness freshness);
+/// Does the same by open_by_handle_at(2), which needs CAP_DAC_READ_SEARCH.
+std::optional<std::uint64_t> kernel_size(const FileHandle& handle, const FileId& file, Freshness freshness);
 
 }  // namespace chordfs::mount

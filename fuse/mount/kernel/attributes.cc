@@ -111,7 +111,7 @@ fuse_entry_param entry_of(const wire::Attr& attr, Duration believable, ShownAs a
   // A kernel that still refers to a removed directory takes it for dead. By another generation it knows that the
   // restored one is a new inode.
   // The kernel has given the top of the mount generation 0.
-  entry.generation = entry.ino == kRootIno ? 0 : kGeneration + attr.revivals();
+  entry.generation = entry.ino == kRootIno ? 0 : generation_of(attr);
   entry.attr = stat_of(attr, as);
   entry.attr_timeout = attribute_timeout(believable);
   entry.entry_timeout = std::chrono::duration<double>(believable).count();

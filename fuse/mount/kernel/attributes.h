@@ -20,6 +20,9 @@ namespace chordfs::mount {
 double attribute_timeout(Duration believable);
 /// Inode numbers are never reused, so one generation does.
 inline constexpr std::uint64_t kGeneration = 1;
+inline std::uint64_t generation_of(const wire::Attr& attr) {
+  return kGeneration + attr.revivals();
+}
 /// st_blksize: what cp and the like read and write at once. One FUSE request, one block of a file.
 inline constexpr blksize_t kIoBytes = 1 << 20;
 

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "fuse/mount/caller/descriptors.h"
+#include "fuse/mount/kernel/attributes.h"
 
 namespace chordfs::mount {
 
@@ -11,9 +12,17 @@ namespace {
 /// An invalidation may cross the reply with the attributes too.
 constexpr int kFetchAttempts = 40;
 
-struct CachedSize {
-  std::string descriptor;
-  std::optional<std::uint64_t> bytes;
+struct SizeProbe {
+  FileId file;
+  pid_t thread = 0;
+  std::string descriptor = {};
+  std::optional<FileHandle> handle = {};  ///< It is used if no descriptor leads to the file.
+  std::optional<std::uint64_t> size = {};
+
+  void look(Freshness freshness) {
+    if (!handle && descriptor.empty()) descriptor = find_descriptor(thread, file);
+    size = handle ? kernel_size(*handle, file, freshness) : kernel_size(descriptor, file, freshness);
+  }
 };
 }  // namespace
 
@@ -45,10 +54,9 @@ awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_drop
 
 bool KernelSizes::needs_check(Ino ino, pid_t thread) {
   const auto file = files_.open_state(ino);
-  if (!file || thread == 0 || device_.empty()) return false;
+  if (!file || device_.empty()) return false;
   const auto* last = checks_.find(ino);
-  return last == nullptr || last->generation != file->generation ||
-         (last->failed_for != 0 && last->failed_for != thread);
+  return last == nullptr || last->generation != file->generation || last->failed_for.value_or(thread) != thread;
 }
 
 awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
@@ -56,22 +64,25 @@ awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
   // A raise in flight may have the size from before the truncation.
   co_await invalidator_.wait_for_raise(ino);
   if (!needs_check(ino, thread)) co_return;
-  const FileId id{device_, files_.st_ino_of(ino)};
   // The other thread shares this, because the call may be cancelled.
-  const auto size = std::make_shared<CachedSize>();
+  const auto probe = std::make_shared<SizeProbe>(FileId{device_, files_.st_ino_of(ino)}, thread);
   auto file = files_.open_state(ino);
   for (int attempt = 0; file && attempt <= kFetchAttempts; ++attempt) {
     const auto generation = file->generation;
-    co_await invalidator_.call([=] {
-      if (attempt == 0) size->descriptor = find_descriptor(thread, id);
-      const bool is_usable = attempt == 0 || revalidate_attributes(size->descriptor);
-      size->bytes = is_usable ? cached_size(size->descriptor, id) : std::nullopt;
-    });
+    const auto look = [=] { probe->look(attempt == 0 ? Freshness::cached : Freshness::revalidated); };
+    co_await invalidator_.call(look);
+    if (!probe->size && !probe->handle) {
+      const auto attr = co_await files_.get_attributes(ino);
+      if (!attr) co_return;
+      probe->handle = {mount_point_, ino, generation_of(*attr)};
+      co_await invalidator_.call(look);
+    }
     file = files_.open_state(ino);
-    if (file && size->descriptor.empty()) checks_.put(ino, {generation, thread});
-    if (!file || !size->bytes) co_return;
-    if (*size->bytes > file->size) continue;
-    checks_.put(ino, {generation});
+    if (!file) co_return;
+    const auto size = probe->size;
+    if (size && *size > file->size) continue;
+    // A later attempt has failed for a request, which may succeed at the next lock.
+    if (size || attempt == 0) checks_.put(ino, {generation, size ? std::nullopt : std::optional(thread)});
     co_return;
   }
 }

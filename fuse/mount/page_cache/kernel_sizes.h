@@ -8,12 +8,14 @@
 //   the same: the fetch would wait for the read's page, and zero its tail when the program's next write may be using
 //   it.
 //
-// Owner: Operations. Thread: the Runtime's. Limits: to lower a size, /proc must show the caller's descriptor.
+// Owner: Operations. Thread: the Runtime's.
+// Limits: to lower a size, /proc must show the caller's descriptor, or the mount must be privileged (descriptors.h).
 
 #include <sys/types.h>
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -30,7 +32,10 @@ class KernelSizes {
       : files_(files), invalidator_(invalidator), direct_reads_(direct_reads), is_restarted_(is_restarted) {}
 
   /// `device` is the mount's "MAJOR:MINOR".
-  void start(std::string device) { device_ = std::move(device); }
+  void start(std::string device, std::string mount_point) {
+    device_ = std::move(device);
+    mount_point_ = std::move(mount_point);
+  }
   /// Raises the kernel's size of a file that other mounts are changing to the one that this mount knows.
   awaitable<void> raise(Ino ino, bool were_pages_dropped);
   /// Raises or lowers the size for a thread that is about to get a lock. Its call must keep no page locked.
@@ -53,7 +58,7 @@ class KernelSizes {
   /// The last attempt to lower a file's size.
   struct Check {
     std::uint64_t generation = 0;
-    pid_t failed_for = 0;  ///< Unless this is 0, no descriptor of this thread was found. Another thread may have one.
+    std::optional<pid_t> failed_for = {};  ///< The inode was not reached. Another thread may have a descriptor of it.
   };
   static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
 
@@ -64,7 +69,7 @@ class KernelSizes {
   Invalidator& invalidator_;
   DirectReads& direct_reads_;
   const bool is_restarted_;
-  std::string device_;
+  std::string device_, mount_point_;
   Semaphore fetches_{kFetchesMax};
   Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.
   Lru<Ino, Summary> replied_{kFilesMax};

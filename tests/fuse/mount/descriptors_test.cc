@@ -18,15 +18,15 @@ TEST(Descriptors, LeadToAFileOnlyOnItsDeviceAndWhileItIsOpen) {
   const FileId file{fmt::format("{}:{}", major(status.st_dev), minor(status.st_dev)), status.st_ino};
 
   const auto path = find_descriptor(gettid(), file);
-  EXPECT_EQ(cached_size(path, file), 7U);
-  EXPECT_TRUE(revalidate_attributes(path));
+  EXPECT_EQ(kernel_size(path, file, Freshness::cached), 7U);
+  EXPECT_EQ(kernel_size(path, file, Freshness::revalidated), 7U);
   EXPECT_EQ(find_descriptor(gettid(), {"0:0", file.ino}), "");
   EXPECT_EQ(find_descriptor(gettid(), {file.device, 0}), "");
   EXPECT_EQ(find_descriptor(0, file), "");
 
   close(descriptor);
-  EXPECT_FALSE(cached_size(path, file));
-  EXPECT_FALSE(revalidate_attributes(path));
+  EXPECT_FALSE(kernel_size(path, file, Freshness::cached));
+  EXPECT_FALSE(kernel_size(path, file, Freshness::revalidated));
 }
 
 }  // namespace

@@ -175,14 +175,18 @@ def fenced_descriptors_fail():
     assert [attempt(os.fsync, opened(top, os.O_RDONLY)) for _ in range(2)] == ["EIO", "ok"]
 
 
-def a_lock_finds_a_truncation_that_an_earlier_worker_has_missed():
+def a_lock_finds_a_truncation(meanwhile=lambda: None):
     write("file", b"old contents")
     fd = opened("file", os.O_RDWR)
     os.truncate(other("file"), 3)
-    restart()
+    meanwhile()
     fcntl.flock(fd, fcntl.LOCK_SH)
     # FIONREAD tells the size that the kernel has, without a request.
     assert struct.unpack("i", fcntl.ioctl(fd, termios.FIONREAD, bytes(4))) == (3,)
+
+
+def a_lock_finds_a_truncation_that_an_earlier_worker_has_missed():
+    a_lock_finds_a_truncation(restart)
 
 
 def handles_outlast_the_worker():
