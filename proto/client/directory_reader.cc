@@ -1,5 +1,8 @@
 #include "proto/client/directory_reader.h"
 
+#include <fmt/format.h>
+#include <spdlog/spdlog.h>
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -38,6 +41,9 @@ awaitable<Result<wire::QueryAnswer>> DirectoryReader::look(wire::Query query) {
   const auto dir = query.has_lookup() ? query.lookup().dir() : query.read_dir().dir();
   const auto hash = query.has_lookup() ? name_hash(query.lookup().name())
                                        : std::min(hash_after(query.read_dir().after()), kNameHashMax);
+  for (auto [one, end] = skipped_.equal_range(dir); one != end; ++one)
+    if (const auto& gap = one->second; gap.from <= hash && hash <= gap.last)
+      co_return answer_without_names(query, gap.last);
   const auto* known = known_.find(dir);
   auto answer = co_await ask(dir, known != nullptr ? partition_for(*known, hash) : 0, query);
   // Each round finds a partition that begins nearer to the hash.
@@ -47,7 +53,14 @@ awaitable<Result<wire::QueryAnswer>> DirectoryReader::look(wire::Query query) {
       found = listed;
     } else {
       CO_TRY(const auto gap, co_await find_gap(dir, found, hash));
-      if (gap && !gap->has_partition) co_return answer_without_names(query, gap->last);
+      if (gap && !gap->has_partition) {
+        const auto loss = fmt::format("directory {:x}: chordfs recover has lost some of its names", dir);
+        if (lost_names_ == LostNames::fail)
+          co_return Error{Errc::elsewhere, loss + ". List it in a mount, which repairs it for later snapshots"};
+        spdlog::warn("{}, so a snapshot shows it without them", loss);
+        skipped_.emplace(dir, *gap);
+        co_return answer_without_names(query, gap->last);
+      }
       if (!gap || gap->from == partition_for(found, hash)) co_return Error{Errc::busy, kBeingSplit};
       found.insert(std::ranges::upper_bound(found, gap->from), gap->from);
     }

@@ -2,11 +2,12 @@
 // A DirectoryReader sends lookups and listings to the right partition of a split directory, and changes nothing.
 //
 // `chordfs recover` may roll arcs back to different moments, and so leave a gap between the partitions that a
-// directory's inode lists. A mount has the gap repaired, but a snapshot keeps it. So this reader answers as the
-// repaired directory would: from the unlisted partition if there is one, and else without any names. Thread: the
-// Runtime's. Errors: those of Client. Limits: kPartitionsKnownMax partitions of all directories together.
+// directory's inode lists. A mount has the gap repaired, but a snapshot keeps it. So this reader also finds unlisted
+// partitions. Where there is none, the names are lost.
+// Thread: the Runtime's. Errors: those of Client. Limits: kPartitionsKnownMax partitions of all directories together.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -25,9 +26,13 @@ class DirectoryReader {
     bool has_partition = false;  ///< An unlisted one begins at `from`.
   };
 
+  /// A caller that takes missing names for removed ones must fail, with `elsewhere`.
+  enum class LostNames : std::uint8_t { fail, skip_with_warning };
+
   /// Reads the snapshot of directory `top` that has this cut, or today's tree if `cut` is 0.
-  explicit DirectoryReader(Client& client, std::uint64_t cut = 0, std::uint64_t top = 0)
-      : client_(client), cut_(cut), top_(top) {}
+  explicit DirectoryReader(Client& client, std::uint64_t cut = 0, std::uint64_t top = 0,
+                           LostNames lost_names = LostNames::fail)
+      : client_(client), cut_(cut), top_(top), lost_names_(lost_names) {}
   DirectoryReader(const DirectoryReader&) = delete;
   DirectoryReader& operator=(const DirectoryReader&) = delete;
 
@@ -51,7 +56,9 @@ class DirectoryReader {
 
   Client& client_;
   const std::uint64_t cut_, top_;
+  const LostNames lost_names_;
   Lru<std::uint64_t, PartitionList> known_{kPartitionsKnownMax};
+  std::multimap<std::uint64_t, Gap> skipped_;  ///< By directory.
 };
 
 }  // namespace chordfs

@@ -127,7 +127,11 @@ TEST_P(PartitionRepair, ASnapshotFromBeforeTheRepairShowsWhatIsLeft) {
     for (const auto cut : {snapshot.cut(), std::uint64_t{0}}) {
       TreeView view(client, dir_, cut);
       const auto entries = co_await view.list(dir_);
-      EXPECT_EQ(entries.value_or(TreeView::Entries()).size(), left.size()) << cut;
+      // A mirror or a diff would take lost names for removed ones.
+      if (GetParam() == RolledBack::home)
+        EXPECT_EQ(entries.value_or(TreeView::Entries()).size(), left.size()) << cut;
+      else
+        EXPECT_EQ(entries.code(), Errc::elsewhere) << cut;
     }
     const auto snapshots = (co_await files.lookup(dir_, std::string(kSnapshotsName))).value();
     const auto top = (co_await files.lookup(snapshots.ino(), "early")).value().ino();

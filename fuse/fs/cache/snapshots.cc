@@ -197,7 +197,8 @@ awaitable<Result<wire::QueryAnswer>> Snapshots::ask_arc(What about, wire::Query 
   Result<wire::QueryAnswer> answer;
   if (query.has_lookup() || query.has_read_dir()) {
     if (!readers_.contains(about.snapshot))
-      readers_.put(about.snapshot, std::make_shared<DirectoryReader>(client_, about.cut, about.top));
+      readers_.put(about.snapshot, std::make_shared<DirectoryReader>(client_, about.cut, about.top,
+                                                                     DirectoryReader::LostNames::skip_with_warning));
     const auto reader = *readers_.find(about.snapshot);
     answer = co_await reader->look(query);
   } else {

@@ -26,8 +26,7 @@ enum class Freshness : std::uint8_t { cached, revalidated };
 
 /// Returns an empty path if the thread has no descriptor of the file, or the mount may not see it.
 std::string find_descriptor(pid_t thread, const FileId& file);
-/// Returns the size in the kernel's inode, which ignores some replies. Returns nothing unless `path` leads to this
-/// file.
+/// Returns the size in the kernel's inode, or nothing unless `path` leads to this file.
 std::optional<std::uint64_t> kernel_size(const std::string& path, const FileId& file, Freshness freshness);
 /// Does the same by open_by_handle_at(2), which needs CAP_DAC_READ_SEARCH.
 std::optional<std::uint64_t> kernel_size(const FileHandle& handle, const FileId& file, Freshness freshness);

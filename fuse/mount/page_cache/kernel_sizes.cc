@@ -1,9 +1,13 @@
 #include "fuse/mount/page_cache/kernel_sizes.h"
 
+#include <spdlog/spdlog.h>
+
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "fuse/mount/caller/descriptors.h"
+#include "fuse/mount/caller/rights.h"
 #include "fuse/mount/kernel/attributes.h"
 
 namespace chordfs::mount {
@@ -25,6 +29,12 @@ struct SizeProbe {
   }
 };
 }  // namespace
+
+void KernelSizes::start(std::string device, std::string mount_point) {
+  device_ = std::move(device);
+  mount_point_ = std::move(mount_point);
+  may_open_by_handle_ = may_open_by_handle();
+}
 
 awaitable<void> KernelSizes::raise(Ino ino, bool were_pages_dropped) {
   co_await invalidator_.throttle_raises(ino);
@@ -59,6 +69,15 @@ bool KernelSizes::needs_check(Ino ino, pid_t thread) {
   return last == nullptr || last->generation != file->generation || last->failed_for.value_or(thread) != thread;
 }
 
+void KernelSizes::note_unreachable(Ino ino, Check check) {
+  if (files_.open_state(ino)) checks_.put(ino, check);
+  if (std::exchange(has_warned_, true)) return;
+  spdlog::warn(
+      "a program that /proc does not show has locked inode {:x}, which another host changes. It may read zeros after a "
+      "truncation: give the mount CAP_DAC_READ_SEARCH, or mount with -o direct_io",
+      ino);
+}
+
 awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
   const auto turn = co_await fetches_.acquire();
   // A raise in flight may have the size from before the truncation.
@@ -71,18 +90,18 @@ awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
     const auto generation = file->generation;
     const auto look = [=] { probe->look(attempt == 0 ? Freshness::cached : Freshness::revalidated); };
     co_await invalidator_.call(look);
-    if (!probe->size && !probe->handle) {
+    if (probe->descriptor.empty() && !may_open_by_handle_) co_return note_unreachable(ino, {generation, thread});
+    if (!probe->size && !probe->handle && may_open_by_handle_) {
       const auto attr = co_await files_.get_attributes(ino);
       if (!attr) co_return;
       probe->handle = {mount_point_, ino, generation_of(*attr)};
       co_await invalidator_.call(look);
     }
     file = files_.open_state(ino);
-    if (!file) co_return;
     const auto size = probe->size;
-    if (size && *size > file->size) continue;
-    // A later attempt has failed for a request, which may succeed at the next lock.
-    if (size || attempt == 0) checks_.put(ino, {generation, size ? std::nullopt : std::optional(thread)});
+    if (!file || !size) co_return;
+    if (*size > file->size) continue;
+    checks_.put(ino, {generation});
     co_return;
   }
 }

@@ -5,11 +5,10 @@
 // - A size that is too small would end a read early, so a larger one is also sent as a notification.
 // - No notification lowers a size, and with one that is too large a program gets zeros (fuse_read_update_size). So
 //   before a lock is granted, the kernel is made to fetch the attributes until it has the right size. A read cannot do
-//   the same: the fetch would wait for the read's page, and zero its tail when the program's next write may be using
-//   it.
+//   so: the fetch would wait for the read's page, and zero its tail when the program's next write may be using it.
 //
 // Owner: Operations. Thread: the Runtime's.
-// Limits: to lower a size, /proc must show the caller's descriptor, or the mount must be privileged (descriptors.h).
+// Limits: to lower a size, /proc must show the caller's descriptor, or the mount needs CAP_DAC_READ_SEARCH.
 
 #include <sys/types.h>
 
@@ -17,7 +16,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "fuse/fs/filesystem.h"
 #include "fuse/mount/page_cache/direct_reads.h"
@@ -32,10 +30,7 @@ class KernelSizes {
       : files_(files), invalidator_(invalidator), direct_reads_(direct_reads), is_restarted_(is_restarted) {}
 
   /// `device` is the mount's "MAJOR:MINOR".
-  void start(std::string device, std::string mount_point) {
-    device_ = std::move(device);
-    mount_point_ = std::move(mount_point);
-  }
+  void start(std::string device, std::string mount_point);
   /// Raises the kernel's size of a file that other mounts are changing to the one that this mount knows.
   awaitable<void> raise(Ino ino, bool were_pages_dropped);
   /// Raises or lowers the size for a thread that is about to get a lock. Its call must keep no page locked.
@@ -58,11 +53,12 @@ class KernelSizes {
   /// The last attempt to lower a file's size.
   struct Check {
     std::uint64_t generation = 0;
-    std::optional<pid_t> failed_for = {};  ///< The inode was not reached. Another thread may have a descriptor of it.
+    std::optional<pid_t> failed_for = {};  ///< /proc shows no descriptor of this thread. Another may have one.
   };
   static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
 
   bool needs_check(Ino ino, pid_t thread);
+  void note_unreachable(Ino ino, Check check);
   awaitable<void> lower(Ino ino, pid_t thread);
 
   FileSystem& files_;
@@ -70,6 +66,7 @@ class KernelSizes {
   DirectReads& direct_reads_;
   const bool is_restarted_;
   std::string device_, mount_point_;
+  bool may_open_by_handle_ = false, has_warned_ = false;
   Semaphore fetches_{kFetchesMax};
   Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.
   Lru<Ino, Summary> replied_{kFilesMax};
