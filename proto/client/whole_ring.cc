@@ -284,4 +284,25 @@ awaitable<Result<std::optional<wire::Inode>>> restorable(Client& client, std::ui
   co_return state_in_trash(*inode).is_restorable() ? std::optional(*std::move(inode)) : std::nullopt;
 }
 
+namespace {
+awaitable<Result<wire::Roster>> send_maintenance(RingClient& client, wire::MaintenanceRequest wanted, Time until) {
+  Request request;
+  *request.header.mutable_maintenance() = std::move(wanted);
+  CO_TRY(auto reply, co_await client.call_arc(0, std::move(request), until - client.runtime().now()));
+  co_return std::move(*reply.header.mutable_heartbeat());
+}
+}  // namespace
+
+awaitable<Result<wire::Roster>> set_maintenance(RingClient& client, wire::MaintenanceRequest wanted,
+                                                Duration deadline) {
+  const auto until = client.runtime().now() + deadline;
+  for (;;) {
+    // A request without nodes only fetches the roster.
+    CO_TRY(const auto current, co_await send_maintenance(client, wire::MaintenanceRequest(), until));
+    wanted.set_roster(current.number());
+    auto changed = co_await send_maintenance(client, wanted, until);
+    if (changed.code() != Errc::stale || client.runtime().now() >= until) co_return changed;
+  }
+}
+
 }  // namespace chordfs

@@ -77,4 +77,9 @@ awaitable<Result<std::vector<Removed>>> list_removed(Client& client, std::uint64
 /// The inode that a removed name would stand for again. Nothing: it is gone, or a directory that has a name again.
 awaitable<Result<std::optional<wire::Inode>>> restorable(Client& client, std::uint64_t ino);
 
+/// Begins or ends the maintenance of nodes, and returns the new roster. The request names the current roster, so a copy
+/// that arrives late is refused. It would otherwise put a node that is back into maintenance again.
+awaitable<Result<wire::Roster>> set_maintenance(RingClient& client, wire::MaintenanceRequest wanted,
+                                                Duration deadline = kClientDeadline);
+
 }  // namespace chordfs

@@ -4,6 +4,7 @@
 
 #include "daemon/arc/keys.h"
 #include "daemon/store/records/log_record.h"
+#include "proto/client/whole_ring.h"
 #include "proto/wire/placement_table.h"
 #include "proto/wire/times.h"
 
@@ -83,13 +84,12 @@ bool RosterWatch::is_out(const Uuid& node) const {
 }
 
 awaitable<Result<void>> RosterWatch::begin_maintenance(std::chrono::seconds time, Duration deadline) {
-  Request request;
-  auto& wanted = *request.header.mutable_maintenance();
+  wire::MaintenanceRequest wanted;
   wanted.add_nodes(hooks_.self().peer().node());
   wanted.set_seconds(static_cast<std::uint32_t>(time.count()));
   wanted.set_keeps_longer(true);
-  CO_TRY(auto reply, co_await client_.call_arc(0, std::move(request), deadline));
-  take(std::move(*reply.header.mutable_heartbeat()));
+  CO_TRY(auto roster, co_await set_maintenance(client_, std::move(wanted), deadline));
+  take(std::move(roster));
   co_return Result<void>();
 }
 

@@ -140,6 +140,22 @@ TEST(Maintenance, ACleanStopHandsLeadershipOverOnceTheRingIsUpgraded) {
   }
 }
 
+TEST(Maintenance, IsNotBegunAgainByALateCopyOfAStoppingNodesRequest) {
+  Cluster bed(3, {.arc_bits = 0, .configure = [](auto, NodeConfig& config) { config.maintenance_on_stop = 15min; }});
+  const auto node = bed.order[2];
+  auto& network = bed.world.network().options();
+  network.echo_after = 20s;
+  network.echo = 1;
+  bed.drain(node);
+  network.echo = 0;
+  EXPECT_NE(bed.listed(node).maintenance_until(), 0);
+  bed.ring.host(node).crash();
+  bed.wait(1s);
+  bed.ring.restart(node);
+  bed.wait(30s);
+  EXPECT_EQ(bed.listed(node).maintenance_until(), 0);
+}
+
 TEST(Leaving, TwoNodesThatAskTogetherDoNotCountOnEachOther) {
   Cluster bed(4);
   bed.world.network().options().latency = [](const SimHost&, const SimHost&) { return Duration(5ms); };

@@ -61,7 +61,7 @@ awaitable<Result<std::vector<NodeHealth>>> check_and_set(RingClient& client, Mai
   auto& wanted = *request.header.mutable_maintenance();
   wanted.mutable_nodes()->Add(identities.begin(), identities.end());
   wanted.set_seconds(asked.end ? 0 : static_cast<std::uint32_t>(asked.time.count()));
-  wanted.set_roster(asked.end ? 0 : health.map.roster);
+  wanted.set_roster(health.map.roster);
   CO_TRY_VOID(co_await client.call_arc(0, std::move(request)));
   if (!asked.end && spare_without(health.map, identities) <= 0)
     fmt::print(stderr, "Note: during the maintenance some blocks have no replica or fragment to spare.\n");

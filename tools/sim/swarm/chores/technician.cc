@@ -8,6 +8,7 @@
 #include "daemon/arc/keys.h"
 #include "daemon/store/blocks/block_disk.h"
 #include "proto/base/reached.h"
+#include "proto/client/whole_ring.h"
 
 namespace chordfs::swarm {
 
@@ -91,11 +92,11 @@ awaitable<void> Technician::carry_out(Chore chore, Index node) {
 
 awaitable<bool> Technician::begin_maintenance(Index node, std::chrono::seconds time) {
   if (!administrator_.has(feature::kMaintenance) || ring_.node(node) == nullptr) co_return false;
-  Request request;
-  request.header.mutable_maintenance()->add_nodes(ring_.node(node)->self().node());
-  request.header.mutable_maintenance()->set_seconds(static_cast<std::uint32_t>(time.count()));
+  wire::MaintenanceRequest wanted;
+  wanted.add_nodes(ring_.node(node)->self().node());
+  wanted.set_seconds(static_cast<std::uint32_t>(time.count()));
   const auto done = co_await administrator_.with_client([&](RingClient& client) -> awaitable<Result<void>> {
-    CO_TRY_VOID(co_await client.call_arc(0, std::move(request)));
+    CO_TRY_VOID(co_await set_maintenance(client, wanted));
     co_return Result<void>();
   });
   if (!done && is_only_fault() && is_running_) ring_.violation("W13: maintenance is refused: " + done.error().text());
