@@ -59,9 +59,11 @@ Outcome StepRunner::replay(const wire::Step& step) {
   auto rebased = step;
   if (step.has_commit()) rebase(*rebased.mutable_commit(), *state_.inode(ino), changed);
   TRY_VOID(run(rebased));
-  // The mount may have more dirty data from before the other's write, so it must not count as the last writer.
-  if (changed[field::kContents] && inode->wrote() == writer_) {
-    inode->clear_wrote();
+  // The mount may have more dirty data from before the other's write, so it must count neither as the last writer nor
+  // as the holder of the write delegation.
+  if (changed[field::kContents] && (inode->wrote() == writer_ || inode->delegated_to() == writer_)) {
+    if (inode->wrote() == writer_) inode->clear_wrote();
+    inode->clear_delegated_to();
     state_.set_writer(*inode, 0);
   }
   return {};

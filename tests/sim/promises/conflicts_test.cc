@@ -162,6 +162,20 @@ TEST(Conflicts, ACachedModeYieldsAlsoBehindChangesInTheJournal) {
   EXPECT_EQ(bed.stat().mode(), 3U);
 }
 
+TEST(Conflicts, AReplayedModeDoesNotLetOlderDirtyDataWin) {
+  Bed bed;
+  const auto handle = bed.open_for_caching(bed.file);
+  bed.far.cut_off();
+  bed.set(bed.far, {.mode = 2});
+  // This puts the mode into the journal.
+  xattr_field("user.one").set(bed, bed.far, 2);
+  ASSERT_EQ(Bed::pwrite(bed.far, handle, std::string(100'000, '2')), Errc::ok);
+  bed.write(bed.near, "333");
+  EXPECT_TRUE(returns_with_loss(bed));
+  EXPECT_EQ(Bed::fsync(bed.far, handle, bed.file), Errc::io_error);
+  EXPECT_EQ(bed.stat().size(), 3U);
+}
+
 TEST(Conflicts, ACachedModeYieldsAfterASecondRevocation) {
   Bed bed;
   bed.set_dirsync();
