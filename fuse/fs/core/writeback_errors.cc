@@ -113,8 +113,8 @@ void WritebackErrors::publish(InodeState& inode, const Error& why, LossCause cau
 }
 
 void WritebackErrors::set_for_handles(InodeState& inode, const Error& why, LossCause cause) {
-  inode.failures.add(as_final(why));
   inode.failures.lose_data();
+  inode.failures.add(as_final(why));
   publish(inode, why, cause);
 }
 

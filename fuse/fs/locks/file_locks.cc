@@ -83,7 +83,7 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
     // The lock is gone, but so is something that was written. The error stays for the next write, fsync or close.
     CO_TRY_VOID(file->usable());
     const auto told = std::max(file->reported, std::exchange(file->reported_by_unlock, inode->failures.mark()));
-    if (const auto* lost = inode->failures.since(told); lost && !file->is_read_only && !file->is_harmless(*lost))
+    if (const auto* lost = inode->failures.since(told); lost && !file->is_read_only && !file->is_harmless(*lost, told))
       co_return *lost;
     co_return false;
   }

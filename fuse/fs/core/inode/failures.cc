@@ -15,8 +15,8 @@ void Failures::commit_ended(Mark begun, const Result<void>& done) {
   if (count_ != begun) return;
   if (!done)
     add(done.error());
-  else if (!data_lost_)
-    last_.reset();
+  else
+    stored_at_ = count_;
 }
 
 void Failures::fence(std::uint64_t epoch, Error why) {

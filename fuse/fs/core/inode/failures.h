@@ -17,13 +17,15 @@ class Failures {
 
   void add(Error why);
   /// The last failure since the mark. Null: there was none, or what had failed was stored after all.
-  const Error* since(Mark mark) const { return count_ != mark && last_ ? &*last_ : nullptr; }
+  const Error* since(Mark mark) const {
+    return count_ != mark && (count_ != stored_at_ || has_lost_data_since(mark)) ? &*last_ : nullptr;
+  }
 
   /// A commit of all that was unsent has ended. `begun`: the mark when the commit began.
   void commit_ended(Mark begun, const Result<void>& done);
-  /// Some of what was written is gone. No later commit makes that good, so its failure stays to be reported.
-  void lose_data() { data_lost_ = true; }
-  bool has_lost_data() const { return data_lost_; }
+  /// Some of what was written is gone. No later commit makes that good, so the next failure stays to be reported.
+  void lose_data() { lost_at_ = count_ + 1; }
+  bool has_lost_data_since(Mark mark) const { return lost_at_ > mark; }
 
   /// What the handles of this epoch (WritebackErrors::epoch) and of earlier ones had written or locked is lost.
   void fence(std::uint64_t epoch, Error why);
@@ -34,7 +36,8 @@ class Failures {
  private:
   std::optional<Error> last_;
   Mark count_ = 0;
-  bool data_lost_ = false;
+  Mark stored_at_ = 0;  ///< A commit has made up for the failures until then.
+  Mark lost_at_ = 0;
   std::uint64_t fenced_epoch_ = 0;
 };
 

@@ -2,6 +2,7 @@
 // OpenFile: one handle. Owner: Files' table, and the operations under way on it. Thread: the Runtime's.
 
 #include <memory>
+#include <utility>
 
 #include "fuse/fs/cache/read_ahead.h"
 #include "fuse/fs/core/inode/inode_state.h"
@@ -25,13 +26,13 @@ struct OpenFile {
   Result<void> take_error() {
     const auto* error = inode->failures.since(reported);
     if (!error) return {};
-    reported = inode->failures.mark();
-    if (is_harmless(*error)) return {};
+    if (is_harmless(*error, std::exchange(reported, inode->failures.mark()))) return {};
     return *error;
   }
   /// The upload of a write may time out after the write has failed and was dropped.
-  bool is_harmless(const Error& error) const {
-    return error.code == Errc::unavailable && !inode->failures.has_lost_data() && inode->writing.unsent().empty();
+  bool is_harmless(const Error& error, Failures::Mark since) const {
+    return error.code == Errc::unavailable && !inode->failures.has_lost_data_since(since) &&
+           inode->writing.unsent().empty();
   }
 };
 

@@ -52,6 +52,19 @@ TEST(Failures, ThatLostDataStay) {
   EXPECT_NE(failures.since(handle), nullptr);
 }
 
+TEST(Failures, AfterALossAreOverForLaterHandlesOnceEverythingIsCommitted) {
+  Failures failures;
+  const auto earlier = failures.mark();
+  failures.lose_data();
+  failures.add(kFull);
+  const auto later = failures.mark();
+  failures.add(kUnavailable);
+  failures.commit_ended(failures.mark(), {});
+  EXPECT_NE(failures.since(earlier), nullptr);
+  EXPECT_EQ(failures.since(later), nullptr);
+  EXPECT_FALSE(failures.has_lost_data_since(later));
+}
+
 TEST(Failures, ASessionTakesAlongItsHandlesAndEarlierOnes) {
   Failures failures;
   EXPECT_TRUE(failures.check_not_fenced(1));
