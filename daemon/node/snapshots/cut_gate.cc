@@ -6,14 +6,16 @@
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
+#include "proto/wire/features.h"
 #include "proto/wire/times.h"
 
 namespace chordfs {
 
 namespace {
 constexpr Duration kQuietLookEvery = 1ms;
-/// A taker before version 0.5 begins anew after `busy`, so a stuck mount must be given up within one request.
-constexpr Duration kSnapshotStallMax = kFlushTimeMax - 1s;
+/// A node that stops asks only once, and a taker before version 0.5 begins anew after `busy`. For these a stuck mount
+/// must be given up within one request.
+constexpr Duration kOneRequestStallMax = kFlushTimeMax - 1s;
 }  // namespace
 
 awaitable<Result<void>> CutGate::take_step(wire::CutRequest request) {
@@ -28,9 +30,15 @@ awaitable<Result<void>> CutGate::flush(wire::CutRequest request) {
   auto known_from = Time::min();
   for (const auto arc : request.arcs()) known_from = std::max(known_from, leases_.mounts_known_from(arc));
   REACHED_IF(known_from > runtime_.now(), "snapshot waits for the mounts of a previous leader");
-  const RecallDeadline deadline{
-      .silence = std::max(kLeaseHold, wire::from_milliseconds(request.milliseconds())) - kLeaseHold,
-      .stall = kSnapshotStallMax};
+  RecallDeadline deadline{.silence = std::max(kLeaseHold, wire::from_milliseconds(request.milliseconds())) - kLeaseHold,
+                          .stall = kOneRequestStallMax};
+  if (!request.arcs().empty()) {
+    wire::Query query;
+    query.mutable_arc_usage();
+    CO_TRY(const auto usage, co_await ask(arcs_, request.arcs(0), std::move(query)));
+    // From this level on all takers ask again. A mount may need that long to get around a sick node.
+    if (supports(usage.level(), feature::kChangeCounters)) deadline.stall = kFlushStallMax;
+  }
   // A node that stops sends no number.
   const auto id = request.number() != 0 ? request.number() : runtime_.random();
   CO_TRY(const auto outcome, co_await flushes_.wait(id, known_from, deadline, kFlushTimeMax));

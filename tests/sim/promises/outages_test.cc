@@ -156,9 +156,12 @@ TEST_F(CutOff, ALookupByNumberDoesNotShowDirtyDataThatHasLost) {
   EXPECT_EQ(lookup(far, file, ".").value().size(), 4U);
 }
 
-TEST(StalledFlush, HoldsUpOtherMountsFor10SAndSnapshotsFor4S) {
-  for (const auto limit : {10s, 4s}) {
-    Bed bed;
+TEST(StalledFlush, HoldsUpOtherMountsAndSnapshotsFor10S) {
+  for (const std::string waiter : {"read", "snapshot", "snapshot before the upgrade"}) {
+    SCOPED_TRACE(waiter);
+    const bool is_upgraded = !waiter.ends_with("upgrade");
+    const auto limit = is_upgraded ? 10s : 4s;
+    Bed bed(is_upgraded ? RingWorldOptions{.arc_bits = 0} : RingWorldOptions{.arc_bits = 0, .level = 8});
     bed.set_dirsync();
     ASSERT_EQ(Bed::pwrite(bed.far, bed.open_for_caching(bed.file), "222"), Errc::ok);
     bed.network().options().refuse = [far = &bed.far.host()](const SimHost& from,
@@ -167,7 +170,7 @@ TEST(StalledFlush, HoldsUpOtherMountsFor10SAndSnapshotsFor4S) {
       return {};
     };
     const auto took = bed.time_of([&] {
-      if (limit == 10s)
+      if (waiter == "read")
         EXPECT_EQ(bed.read(bed.near), "111");
       else
         EXPECT_TRUE(
