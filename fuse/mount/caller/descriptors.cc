@@ -40,6 +40,14 @@ std::optional<std::uint64_t> size_at(int base, const std::string& path, const Fi
   return status && status->stx_ino == file.ino ? std::optional<std::uint64_t>(status->stx_size) : std::nullopt;
 }
 
+/// The mount may have been moved, be left only as a bind mount, or lie below another one.
+int open_mount_point(const std::string& device) {
+  for (const auto& mount : read_mount_table())
+    if (mount.device == device && cached_status(AT_FDCWD, mount.point, AT_NO_AUTOMOUNT, device))
+      if (const int top = open(mount.point.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); top >= 0) return top;
+  return -1;
+}
+
 int open_by_handle(int top, const FileHandle& handle) {
   const std::array words{static_cast<std::uint32_t>(handle.node >> 32U), static_cast<std::uint32_t>(handle.node),
                          static_cast<std::uint32_t>(handle.generation)};
@@ -67,9 +75,7 @@ std::optional<std::uint64_t> kernel_size(const std::string& path, const FileId& 
 }
 
 std::optional<std::uint64_t> kernel_size(const FileHandle& handle, const FileId& file, Freshness freshness) {
-  // Another filesystem may have been mounted over this one.
-  if (!cached_status(AT_FDCWD, handle.mount_point, AT_NO_AUTOMOUNT, file.device)) return std::nullopt;
-  const int top = open(handle.mount_point.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const int top = open_mount_point(file.device);
   if (top < 0) return std::nullopt;
   const int opened = open_by_handle(top, handle);
   close(top);

@@ -15,9 +15,8 @@ struct FileId {
   std::uint64_t ino = 0;
 };
 
-/// The kernel knows a file of the FUSE mount at `mount_point` under these numbers.
+/// The kernel knows a file of a FUSE mount under these numbers.
 struct FileHandle {
-  std::string mount_point;
   std::uint64_t node = 0, generation = 0;
 };
 
@@ -28,7 +27,7 @@ enum class Freshness : std::uint8_t { cached, revalidated };
 std::string find_descriptor(pid_t thread, const FileId& file);
 /// Returns the size in the kernel's inode, or nothing unless `path` leads to this file.
 std::optional<std::uint64_t> kernel_size(const std::string& path, const FileId& file, Freshness freshness);
-/// Does the same by open_by_handle_at(2), which needs CAP_DAC_READ_SEARCH.
+/// Does the same by open_by_handle_at(2), which needs CAP_DAC_READ_SEARCH and a mount point in this namespace.
 std::optional<std::uint64_t> kernel_size(const FileHandle& handle, const FileId& file, Freshness freshness);
 
 }  // namespace chordfs::mount

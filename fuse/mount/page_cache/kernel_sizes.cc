@@ -30,9 +30,8 @@ struct SizeProbe {
 };
 }  // namespace
 
-void KernelSizes::start(std::string device, std::string mount_point) {
+void KernelSizes::start(std::string device) {
   device_ = std::move(device);
-  mount_point_ = std::move(mount_point);
   may_open_by_handle_ = may_open_by_handle();
 }
 
@@ -69,12 +68,11 @@ bool KernelSizes::needs_check(Ino ino, pid_t thread) {
   return last == nullptr || last->generation != file->generation || last->failed_for.value_or(thread) != thread;
 }
 
-void KernelSizes::note_unreachable(Ino ino, Check check) {
-  if (files_.open_state(ino)) checks_.put(ino, check);
+void KernelSizes::warn_of_unreachable(Ino ino) {
   if (std::exchange(has_warned_, true)) return;
   spdlog::warn(
-      "a program that /proc does not show has locked inode {:x}, which another host changes. It may read zeros after a "
-      "truncation: give the mount CAP_DAC_READ_SEARCH, or mount with -o direct_io",
+      "cannot correct the kernel's size of inode {:x} for a lock holder that /proc does not show, so it may read zeros "
+      "after another host's truncation. Give the mount CAP_DAC_READ_SEARCH, or mount with -o direct_io",
       ino);
 }
 
@@ -90,15 +88,19 @@ awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
     const auto generation = file->generation;
     const auto look = [=] { probe->look(attempt == 0 ? Freshness::cached : Freshness::revalidated); };
     co_await invalidator_.call(look);
-    if (probe->descriptor.empty() && !may_open_by_handle_) co_return note_unreachable(ino, {generation, thread});
     if (!probe->size && !probe->handle && may_open_by_handle_) {
       const auto attr = co_await files_.get_attributes(ino);
       if (!attr) co_return;
-      probe->handle = {mount_point_, ino, generation_of(*attr)};
+      probe->handle = {ino, generation_of(*attr)};
       co_await invalidator_.call(look);
     }
     file = files_.open_state(ino);
     const auto size = probe->size;
+    if (file && !size && probe->descriptor.empty()) {
+      warn_of_unreachable(ino);
+      // With a handle a request may have failed, which may succeed at the next lock.
+      if (!probe->handle) checks_.put(ino, {generation, thread});
+    }
     if (!file || !size) co_return;
     if (*size > file->size) continue;
     checks_.put(ino, {generation});

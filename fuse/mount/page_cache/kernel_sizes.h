@@ -30,7 +30,7 @@ class KernelSizes {
       : files_(files), invalidator_(invalidator), direct_reads_(direct_reads), is_restarted_(is_restarted) {}
 
   /// `device` is the mount's "MAJOR:MINOR".
-  void start(std::string device, std::string mount_point);
+  void start(std::string device);
   /// Raises the kernel's size of a file that other mounts are changing to the one that this mount knows.
   awaitable<void> raise(Ino ino, bool were_pages_dropped);
   /// Raises or lowers the size for a thread that is about to get a lock. Its call must keep no page locked.
@@ -58,14 +58,14 @@ class KernelSizes {
   static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
 
   bool needs_check(Ino ino, pid_t thread);
-  void note_unreachable(Ino ino, Check check);
+  void warn_of_unreachable(Ino ino);
   awaitable<void> lower(Ino ino, pid_t thread);
 
   FileSystem& files_;
   Invalidator& invalidator_;
   DirectReads& direct_reads_;
   const bool is_restarted_;
-  std::string device_, mount_point_;
+  std::string device_;
   bool may_open_by_handle_ = false, has_warned_ = false;
   Semaphore fetches_{kFetchesMax};
   Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.

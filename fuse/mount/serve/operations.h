@@ -53,7 +53,7 @@ class Operations {
   Operations(const Operations&) = delete;
 
   /// `device` is the mount's "MAJOR:MINOR".
-  void start(std::string device, std::string mount_point) { sizes_.start(std::move(device), std::move(mount_point)); }
+  void start(std::string device) { sizes_.start(std::move(device)); }
   /// Takes what earlier servers knew of the handles that the kernel has got.
   void inherit(const Unanswered& requests);
 

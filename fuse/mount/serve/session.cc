@@ -177,7 +177,7 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   requests_.emplace(runtime_.executor(), dup(device));
   target_.device = device;
   target_.trace.start(device_);
-  operations_.start(device_, path_);
+  operations_.start(device_);
   files_.before_confirming_releases([this] { return wait_for_queued_requests(); });
   if (files_.client().timeout() > 0s) interrupted_calls_.start(device);
   if (kept_.resumes()) {
