@@ -14,7 +14,7 @@ namespace chordfs {
 namespace {
 constexpr auto kBeingSplit = "the directory is being split";
 
-std::uint64_t partition_for(const DirectoryReader::PartitionList& listed, std::uint64_t hash) {
+std::uint64_t partition_for(const PartitionList& listed, std::uint64_t hash) {
   return *std::prev(std::ranges::upper_bound(listed, hash));
 }
 
@@ -36,6 +36,18 @@ wire::QueryAnswer answer_without_names(const wire::Query& query, std::uint64_t l
   return answer;
 }
 }  // namespace
+
+void clip_to_partition(const PartitionList& listed, const wire::ReadDir& read, wire::QueryAnswer& page) {
+  const auto next = std::ranges::upper_bound(listed, hash_after(read.after()));
+  if (next == listed.end() || page.error() != 0) return;
+  const auto last = cookie_of(*next - 1);
+  auto& entries = *page.mutable_entries();
+  const auto beyond = std::ranges::upper_bound(entries, last, {}, &wire::DirEntry::cookie);
+  if (beyond == entries.end() && !page.end() && page.go_on_after() <= last) return;
+  entries.erase(beyond, entries.end());
+  page.set_end(false);
+  page.set_go_on_after(last);
+}
 
 awaitable<Result<wire::QueryAnswer>> DirectoryReader::look(wire::Query query) {
   const auto dir = query.has_lookup() ? query.lookup().dir() : query.read_dir().dir();
@@ -67,6 +79,8 @@ awaitable<Result<wire::QueryAnswer>> DirectoryReader::look(wire::Query query) {
     known_.put(dir, found, found.size());
     answer = co_await ask(dir, partition_for(found, hash), query);
   }
+  if (known = known_.find(dir); known != nullptr && answer && query.has_read_dir())
+    clip_to_partition(*known, query.read_dir(), *answer);
   co_return answer;
 }
 
@@ -76,7 +90,7 @@ awaitable<Result<wire::QueryAnswer>> DirectoryReader::query(wire::Query query) {
   co_return answer;
 }
 
-awaitable<Result<DirectoryReader::PartitionList>> DirectoryReader::list_partitions(std::uint64_t dir) {
+awaitable<Result<PartitionList>> DirectoryReader::list_partitions(std::uint64_t dir) {
   wire::Query query;
   query.set_at(cut_);
   query.set_at_dir(top_);

@@ -16,10 +16,15 @@
 
 namespace chordfs {
 
+/// The first name hash of each partition of a directory, in order.
+using PartitionList = std::vector<std::uint64_t>;
+
+/// Ends the page that answers `read` before the next listed partition. After `chordfs recover` an arc may have
+/// forgotten a split, and would list a range whose names are looked up and created in another arc.
+void clip_to_partition(const PartitionList& listed, const wire::ReadDir& read, wire::QueryAnswer& page);
+
 class DirectoryReader {
  public:
-  /// The first name hash of each partition, in order.
-  using PartitionList = std::vector<std::uint64_t>;
   /// The name hashes [from, last], which no listed partition has.
   struct Gap {
     std::uint64_t from = 0, last = 0;

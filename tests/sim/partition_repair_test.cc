@@ -10,6 +10,7 @@
 #include "proto/snapshots/tree_view.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
+#include "proto/wire/steps.h"
 #include "tests/sim/scenario_test.h"
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
@@ -37,28 +38,30 @@ class PartitionRepair : public testing::TestWithParam<RolledBack> {
     maker.unmount();
   }
 
+  /// Runs one step in the arc of the partition that begins at `from`.
+  awaitable<void> run_step(Client& client, std::uint64_t from, const wire::Step& step) const {
+    wire::Transaction transaction;
+    step_in(transaction, arc_of_partition(client.arcs(), dir_, from)) = step;
+    EXPECT_TRUE(co_await client.transact(std::move(transaction)));
+  }
+
   /// Takes the steps of a split one by one, without those that are forgotten.
   awaitable<void> split_in_part(Client& client) const {
-    const auto take = [&](std::uint64_t from, const wire::Step& step) -> awaitable<void> {
-      wire::Transaction transaction;
-      transaction.add_parts()->set_arc(arc_of_partition(client.arcs(), dir_, from));
-      *transaction.mutable_parts(0)->add_steps() = step;
-      EXPECT_TRUE(co_await client.transact(std::move(transaction)));
-    };
+    EXPECT_NE(arc_of_partition(client.arcs(), dir_, kSplitAt), client.arc_of_ino(dir_));
     wire::Step step;
     step.mutable_partition_directory()->set_dir(dir_);
-    co_await take(0, step);
+    co_await run_step(client, 0, step);
     auto& split = *step.mutable_split_partition();
     split.set_dir(dir_);
     split.set_end(kNameHashMax);
     split.set_at(kSplitAt);
-    co_await take(0, step);
+    co_await run_step(client, 0, step);
     if (GetParam() == RolledBack::taker) {
       auto& note = *step.mutable_note_partition();
       note.set_dir(dir_);
       note.set_from(kSplitAt);
       note.set_is_new(true);
-      co_await take(0, step);
+      co_await run_step(client, 0, step);
     } else if (GetParam() == RolledBack::home) {
       auto& taken = *step.mutable_take_partition();
       taken.set_dir(dir_);
@@ -68,7 +71,7 @@ class PartitionRepair : public testing::TestWithParam<RolledBack> {
       entry.set_name(upper_name());
       entry.set_ino(dir_ + 1);
       entry.set_type(wire::FILE_REGULAR);
-      co_await take(kSplitAt, step);
+      co_await run_step(client, kSplitAt, step);
     }
   }
 
@@ -142,6 +145,38 @@ TEST_P(PartitionRepair, ASnapshotFromBeforeTheRepairShowsWhatIsLeft) {
       EXPECT_TRUE(found || found.code() == Errc::not_found) << name << ": " << found.error().text();
     }
     EXPECT_EQ(co_await list(files, top), left);
+  });
+}
+
+TEST_P(PartitionRepair, NewNamesAreListedAlthoughAnArcHasForgottenThatItGaveTheirRangeAway) {
+  Visitor visitor(ring_);
+  visitor.run([this](FileSystem& files) -> awaitable<void> {
+    auto& client = files.client();
+    co_await split_in_part(client);
+    co_await list(files, dir_);
+    auto from = kSplitAt + kSplitAt / 2;
+    while (arc_of_partition(client.arcs(), dir_, from) == arc_of_partition(client.arcs(), dir_, kSplitAt)) ++from;
+    wire::Step step;
+    step.mutable_take_partition()->set_dir(dir_);
+    step.mutable_take_partition()->set_from(from);
+    step.mutable_take_partition()->set_end(kNameHashMax);
+    co_await run_step(client, from, step);
+    step.mutable_note_partition()->set_dir(dir_);
+    step.mutable_note_partition()->set_from(from);
+    step.mutable_note_partition()->set_is_new(true);
+    co_await run_step(client, 0, step);
+  });
+  Visitor later(ring_);
+  later.run([this](FileSystem& files) -> awaitable<void> {
+    auto expected = co_await list(files, dir_);
+    for (int i = kNames; i < 2 * kNames; ++i) {
+      EXPECT_TRUE(co_await files.make(dir_, std::to_string(i), {}, {}));
+      expected.insert(std::to_string(i));
+    }
+    EXPECT_EQ(co_await list(files, dir_), expected);
+    const auto snapshot = (co_await take_snapshot(ring_client_of(files), dir_, "late")).value();
+    TreeView view(files.client(), dir_, snapshot.cut());
+    EXPECT_EQ((co_await view.list(dir_)).value_or(TreeView::Entries()).size(), expected.size());
   });
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "proto/client/directory_reader.h"
 #include "proto/wire/posix/names.h"
 
 namespace chordfs::fs {
@@ -15,6 +16,10 @@ ArcNumber Partitions::arc_of(Ino dir, std::uint64_t hash) {
   const auto* froms = known_.find(dir);
   if (!froms) return client_.arc_of_ino(dir);
   return arc_of_partition(client_.arcs(), dir, *std::prev(std::ranges::upper_bound(*froms, hash)));
+}
+
+void Partitions::clip(const wire::ReadDir& read, wire::QueryAnswer& page) {
+  if (const auto* listed = known_.find(read.dir())) clip_to_partition(*listed, read, page);
 }
 
 std::vector<Partitions::Range> Partitions::all(Ino dir) {

@@ -24,6 +24,9 @@ class Partitions {
   /// Of the first name whose hash is at least `hash`, or of where it would be.
   ArcNumber arc_of(Ino dir, std::uint64_t hash);
 
+  /// Applies clip_to_partition() to the answer to a ReadDir.
+  void clip(const wire::ReadDir& read, wire::QueryAnswer& page);
+
   /// Name hashes [from, end], in an arc.
   struct Range {
     std::uint64_t from = 0, end = 0;

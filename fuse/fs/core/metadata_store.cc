@@ -211,6 +211,7 @@ awaitable<Result<wire::QueryAnswer>> MetadataStore::ask(Ino ino, wire::Query que
       continue;
     }
     CO_TRY(auto answer, std::move(looked));
+    if (query.has_read_dir()) partitions_.clip(query.read_dir(), answer);
     attrs_.note_entries(ino, answer);
     // The arc does not recall what this mount's own journal is still going to change.
     if (!is_held_up) answers_.keep(query, answer, asked, arc);
