@@ -127,18 +127,23 @@ TEST_P(CallInFlight, DoesNotUndoWhatAnotherMountDidAfterSeeingIt) {
 TEST_P(CallInFlight, ACopyIsAnsweredWithItsLengthAtWhicheverStepTheWorkerDies) {
   // The copy extends its own source, so a second one would find more to copy.
   constexpr std::uint64_t kBytes = 100'000;
-  for (int step = 0;; ++step) {
+  const auto copy = [&] { return files().copy(handle_, 0, handle_, 4 * kBytes, 2 * kBytes, number); };
+  // In the first round the workers die just before they would answer.
+  for (int step = -1;; ++step) {
     enter_new_directory();
     file = store("large", kBytes);
-    const auto handle = open(file);
+    EXPECT_EQ(sync(), Errc::ok);
+    handle_ = open(file);
     const auto before = restarts();
-    kill_worker_at(step);
-    const auto copied = repeated([&] { return files().copy(handle, 0, handle, 4 * kBytes, 2 * kBytes, number); });
+    if (step >= 0) kill_worker_at(step);
+    EXPECT_EQ((step < 0 ? repeated(copy) : syscall(copy)).value_or(0), kBytes) << step;
+    EXPECT_EQ(sync(), Errc::ok) << step;
     kill_worker_at({});
-    EXPECT_EQ(copied.value_or(0), kBytes) << step;
     EXPECT_EQ(stat().size(), 5 * kBytes) << step;
-    release(handle);
-    if (restarts() == before + 2) break;
+    release(handle_);
+    if (restarts() > before) continue;
+    EXPECT_GT(step, 2);
+    break;
   }
 }
 
