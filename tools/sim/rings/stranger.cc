@@ -34,7 +34,7 @@ class Stranger::Door final : public Transport {
     const auto kind = request.header.kind_case();
     auto reply = co_await network_.call(to, std::move(request), timeout);
     // To itself a node speaks without the network.
-    if (reply) judge(fmt::format("a node of ours at {}", to.text()), named, kind, reply->header.error());
+    if (reply) judge(fmt::format("a node of ours at {}", to.text()), named, kind, reply->header);
     co_return reply;
   }
 
@@ -50,7 +50,9 @@ class Stranger::Door final : public Transport {
       const std::string named = request.header.ring();
       const auto kind = request.header.kind_case();
       auto reply = co_await handler_(std::move(request), std::move(sender));
-      judge("a stranger", named, kind, reply.header.error());
+      // A late copy of its own request may reach it at a later address.
+      if (!stranger_.disk_.durable()->get(keys::node("ring")).value_or("").contains(named))
+        judge("a stranger", named, kind, reply.header);
       co_return reply;
     });
   }
@@ -62,10 +64,10 @@ class Stranger::Door final : public Transport {
   }
 
  private:
-  void judge(std::string_view who, const std::string& named, wire::Request::KindCase kind, std::uint32_t error) {
-    if (!named.empty() && !is_refusal(error))
-      stranger_.ring_.violation(fmt::format("I31: {} answers a request of kind {} of another ring: error {}", who,
-                                            static_cast<int>(kind), error));
+  void judge(std::string_view who, const std::string& named, wire::Request::KindCase kind, const wire::Reply& reply) {
+    if (!named.empty() && !is_refusal(reply.error()))
+      stranger_.ring_.violation(fmt::format("I31: {} answers a request of kind {} of another ring: error {}: {}", who,
+                                            static_cast<int>(kind), reply.error(), reply.context()));
   }
 
   Stranger& stranger_;
