@@ -451,7 +451,7 @@ awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
     const auto call = [this](const Replica& to, Request ask, Duration timeout) {
       return to.node == self_ ? hash(ask.header.arc_hash()) : call_replica(to, std::move(ask), timeout);
     };
-    const auto verified = co_await verify_source(runtime_, call, arc);
+    const auto verified = co_await verify_source({runtime_, tasks_, call}, arc);
     if (verified.code() == Errc::corrupt) checker_.check(arc);
     CO_TRY_VOID(verified);
     co_return Reply();

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <cstddef>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -12,16 +13,36 @@ namespace chordfs {
 
 namespace {
 
-/// The timeout grows: a large arc takes minutes, but a dead node must not hold up a repair for so long.
-constexpr Duration kVerifyTimeoutMin = 5s, kVerifyTimeoutMax = 10min;
-constexpr int kVerifyTimeoutFactor = 4;
 /// The replicas of a busy arc do not always choose the same index.
 constexpr int kVerifyAttemptsMax = 3;
+/// A large arc takes minutes.
+constexpr Duration kSourceDigestTimeout = 20min, kVerifyTimeout = (kVerifyAttemptsMax + 1) * kSourceDigestTimeout;
+/// A member that stalls for a moment may be the only one that can contradict its leader.
+constexpr Duration kUnwantedMax = 5s, kCheckWantedEvery = 200ms;
+constexpr int kLostCallsMax = 4;
 
-awaitable<Result<Reply>> call_while(CallReplica call, Replica to, Request request, std::function<bool()> is_wanted) {
-  for (auto timeout = kVerifyTimeoutMin;; timeout *= kVerifyTimeoutFactor) {
-    auto reply = answered(co_await call(to, request, timeout));
-    if (reply.code() != Errc::timed_out || timeout >= kVerifyTimeoutMax || !is_wanted()) co_return reply;
+awaitable<void> deliver(awaitable<Result<Reply>> call, OneShot<Result<Reply>> reply) {
+  reply.set(answered(co_await std::move(call)));
+}
+
+/// A peer whose disk hangs holds the call until its timeout, which must not delay a repair or a replica's removal.
+awaitable<Result<Reply>> call_while(const SourceCalls& calls, Replica to, Request request, Duration timeout,
+                                    std::function<bool()> is_wanted) {
+  auto& runtime = calls.runtime;
+  const auto until = runtime.now() + timeout;
+  auto wanted_at = runtime.now();
+  for (int lost = 1;; ++lost) {
+    const OneShot<Result<Reply>> pending;
+    calls.tasks.spawn("ask for a digest", deliver(calls.call(to, request, timeout), pending));
+    std::optional<Result<Reply>> reply;
+    while (!reply) {
+      if (is_wanted()) wanted_at = runtime.now();
+      if (runtime.now() - wanted_at >= kUnwantedMax || calls.tasks.stopping())
+        co_return Error{Errc::stale, fmt::format("the digest from {} is no longer needed", to.at.text())};
+      reply = co_await pending.wait_for(runtime, kCheckWantedEvery);
+    }
+    if (reply->code() != Errc::timed_out || lost == kLostCallsMax || runtime.now() >= until || !is_wanted())
+      co_return *std::move(reply);
   }
 }
 
@@ -40,15 +61,15 @@ Request digest_request(ArcNumber arc) {
   return request;
 }
 
-awaitable<Result<void>> ask_to_verify_source(CallReplica call, ArcNumber arc, Replica leader,
+awaitable<Result<void>> ask_to_verify_source(SourceCalls calls, ArcNumber arc, Replica leader,
                                              std::function<bool()> is_wanted) {
   auto request = digest_request(arc);
   request.header.mutable_arc_hash()->set_compare(true);
-  CO_TRY_VOID(co_await call_while(std::move(call), std::move(leader), std::move(request), std::move(is_wanted)));
+  CO_TRY_VOID(co_await call_while(calls, std::move(leader), std::move(request), kVerifyTimeout, std::move(is_wanted)));
   co_return Result<void>();
 }
 
-awaitable<Result<void>> verify_source(Runtime& runtime, CallReplica call, ArcPtr arc) {
+awaitable<Result<void>> verify_source(SourceCalls calls, ArcPtr arc) {
   if (arc->broken) co_return *arc->broken;
   const auto raft = arc->raft;
   Replicas asked(1, raft->self());
@@ -60,12 +81,12 @@ awaitable<Result<void>> verify_source(Runtime& runtime, CallReplica call, ArcPtr
     Reply own;
     const auto ask = [&](std::size_t i) -> awaitable<Result<void>> {
       const auto is_wanted = [&] { return i == 0 || can_confirm(*raft, asked[i]); };
-      auto reply = co_await call_while(call, asked[i], digest_request(arc->number), is_wanted);
+      auto reply = co_await call_while(calls, asked[i], digest_request(arc->number), kSourceDigestTimeout, is_wanted);
       if (!reply && i == 0) co_return reply.error();
       if (reply) (i == 0 ? own : others.emplace_back()) = *std::move(reply);
       co_return Result<void>();
     };
-    CO_TRY_VOID(co_await at_once(runtime, asked.size(), asked.size(), ask));
+    CO_TRY_VOID(co_await at_once(calls.runtime, asked.size(), asked.size(), ask));
     if (!raft->leads()) co_return Error{Errc::not_owner, fmt::format("this node does not lead arc {}", arc->number)};
     if (others.empty()) break;
     bool is_contradicted = false;

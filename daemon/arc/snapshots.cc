@@ -224,7 +224,7 @@ awaitable<Result<wire::ArcPage>> Snapshots::ask(const Replica& from, wire::ArcPa
 
 awaitable<Result<void>> Snapshots::copy(ArcPtr arc, std::shared_ptr<Raft> raft, Replica from) {
   const auto is_wanted = [&] { return follows(*arc, raft, from); };
-  CO_TRY_VOID(co_await ask_to_verify_source(hooks_.call, arc->number, from, is_wanted));
+  CO_TRY_VOID(co_await ask_to_verify_source({runtime_, tasks_, hooks_.call}, arc->number, from, is_wanted));
 
   wire::ArcPageRequest first;
   first.set_arc(arc->number);

@@ -1,7 +1,7 @@
 chordfs_test(scenarios_test
   SOURCES files_scenarios_test.cc full_leader_test.cc leases_test.cc new_addresses_test.cc replicas_scenarios_test.cc
     administration_test.cc damaged_metadata_test.cc partition_repair_test.cc record_gap_test.cc
-    snapshot_failover_test.cc swarm_test.cc trash_space_test.cc
+    snapshot_failover_test.cc snapshot_source_test.cc swarm_test.cc trash_space_test.cc
   DEPENDS chordfs_scenarios
   LABEL sim asan
   FILTER -*Determinism*:Sim/Swarm.*

@@ -7,7 +7,7 @@
 namespace chordfs {
 
 namespace {
-constexpr Duration kLookAtBlockEvery = 100ms, kLookAtCallEvery = 250ms, kStalledAfter = 3s;
+constexpr Duration kLookAtBlockEvery = 100ms, kLookAtCallEvery = 250ms, kStalledAfter = 3s, kLostAfter = 2s;
 /// On a full link TCP doubles its pause after each loss.
 constexpr Duration kPauseMax = 60s;
 /// The replies that keep arriving may all be those of other calls.
@@ -40,11 +40,12 @@ Duration CallWatch::look(CallState state) {
   const auto now = runtime_.now();
   if (!std::exchange(has_looked_, true)) {
     // If the first look is late, a name lookup or a pause of this process has taken the time, and not the peer.
-    begun_ = moved_at_ = now - std::min(timeout_, kSlowCallAfter);
+    begun_ = moved_at_ = alive_at_ = now - std::min(timeout_, kSlowCallAfter);
     until_ = begun_ + std::min<Duration>(timeout_, 24h);
   }
   note_progress(state);
   if (has_better_way()) return 0s;
+  if (timeout_ >= kLongCallMin && is_lost(state)) return 0s;
   if (now - moved_at_ >= timeout_ && now < until_ && !is_ping_) {
     // Only a node that answers pings may use up a long pause.
     health_.check(to_);
@@ -60,6 +61,12 @@ Duration CallWatch::look(CallState state) {
     if (health_.is_moving(to_) && now < moved_at_ + kPauseMax) return kLookAtBlockEvery;
   }
   return std::clamp<Duration>(until_ - now, 0s, kLookAtBlockEvery);
+}
+
+bool CallWatch::is_lost(CallState state) {
+  health_.check(to_);
+  if (state != CallState::unknown && !health_.is_link_broken(to_)) alive_at_ = runtime_.now();
+  return runtime_.now() - alive_at_ >= kLostAfter;
 }
 
 void CallWatch::note_progress(CallState state) {

@@ -9,6 +9,8 @@ namespace chordfs {
 
 /// A node that answers pings may hold a put for so long while nothing moves.
 inline constexpr Duration kPutStallMax = 20s;
+/// A call with such a timeout waits for long work, so it also ends when its peer stops answering pings, or it is lost.
+inline constexpr Duration kLongCallMin = 1min;
 
 class CallWatch {
  public:
@@ -23,6 +25,7 @@ class CallWatch {
 
  private:
   Duration look(CallState state);
+  bool is_lost(CallState state);
   void note_progress(CallState state);
   bool has_better_way() const;
 
@@ -34,7 +37,7 @@ class CallWatch {
   const bool is_passed_on_;  ///< The peer answers only when it has sent the block to others.
   const bool has_other_holders_;
   const bool leaves_slow_node_;
-  Time begun_, moved_at_{}, until_{};
+  Time begun_, moved_at_{}, alive_at_{}, until_{};
   bool has_looked_ = false;
 };
 
