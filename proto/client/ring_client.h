@@ -44,6 +44,8 @@ class RingClient : public Client {
   void tell_work(std::function<wire::MountWork()> work) { session_.tell_work(std::move(work)); }
   /// `call` is called once when nodes begin to refuse the renewals of the session, as after a revocation of the key.
   void when_shut_out(std::function<void(const Error&)> call) { session_.when_shut_out(std::move(call)); }
+  /// Repeats the transactions of a command that were cancelled in flight, until each has happened or never will.
+  awaitable<Result<void>> finish_cancelled() { return session_.finish_cancelled(); }
   /// Puts an operation into an arc's log. A retry may apply it twice, so it must be idempotent.
   awaitable<Result<wire::Answer>> operate(ArcNumber arc, wire::Operation operation) {
     return session_.operate(arc, std::move(operation));

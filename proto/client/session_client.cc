@@ -1,8 +1,10 @@
 #include "proto/client/session_client.h"
 
 #include <algorithm>
+#include <exception>
 #include <utility>
 
+#include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/steps.h"
@@ -110,6 +112,17 @@ Result<void> SessionClient::check_no_lapse() const {
   return Error{Errc::unavailable, "this process was stopped or cut off, and may have lost its locks: try again"};
 }
 
+awaitable<Result<void>> SessionClient::finish_cancelled() {
+  for (; !cancelled_.empty(); cancelled_.pop_front()) {
+    if (client_.is_fenced_at_lapse()) CO_TRY_VOID(check_no_lapse());
+    const auto arc = cancelled_.front().header.transaction().transaction().parts(0).arc();
+    Attempts attempts;
+    const auto reply = co_await router_.try_arc(arc, cancelled_.front(), kClientDeadline, runtime_.now(), &attempts);
+    if (reply.code() == Errc::unavailable || reply.code() == Errc::cancelled) co_return reply.error();
+  }
+  co_return Result<void>();
+}
+
 awaitable<Result<wire::Answer>> SessionClient::operate(ArcNumber arc, wire::Operation operation) {
   if (!operation.has_open_session() && !operation.has_close_session()) CO_TRY_VOID(check_no_lapse());
   Request request;
@@ -176,9 +189,14 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
   const bool may_be_late = router_.relaxed() && is_alone(ask.transaction());
   const auto asked = runtime_.now();
   const bool may_go_on = how.in_vain || client_.timeout() > 0s;
-  auto again = may_go_on || verifies() ? std::optional(request) : std::nullopt;
+  auto again = may_go_on || verifies() || client_.is_transient() ? std::optional(request) : std::nullopt;
   Attempts own_attempts;
   auto* attempts = how.is_write_back ? nullptr : how.attempts != nullptr ? how.attempts : &own_attempts;
+  const AtEnd note_cancellation([&] {
+    if (std::uncaught_exceptions() == 0 || !client_.is_transient()) return;
+    if (cancelled_.size() == kSessionCallsMax) cancelled_.pop_front();
+    cancelled_.push_back(*std::move(again));
+  });
   if (attempts != nullptr && client_.is_fenced_at_lapse())
     attempts->before_each = [this, then = std::move(attempts->before_each)](wire::Transaction& next) -> Result<void> {
       TRY_VOID(check_no_lapse());

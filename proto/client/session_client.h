@@ -5,6 +5,7 @@
 // Owner: RingClient, which implements Client with it; client.h has the contracts. Thread: the Runtime's.
 // Call cancel() and join() before destruction.
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -48,6 +49,7 @@ class SessionClient {
   void expect_again(std::uint64_t seq) { outstanding_.insert(seq); }
 
   awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how);
+  awaitable<Result<void>> finish_cancelled();
   awaitable<Result<wire::Answer>> operate(ArcNumber arc, wire::Operation operation);
   awaitable<Result<wire::QueryAnswer>> look(ArcNumber arc, wire::Query query);
   awaitable<Result<void>> sync(std::optional<ArcNumber> also);
@@ -109,6 +111,7 @@ class SessionClient {
   std::uint64_t unused_seq_ = 1;  ///< The facts promise that no transaction has this number or a higher one.
   std::set<std::uint64_t> outstanding_;
   std::set<std::uint64_t> given_up_;  ///< These got no answer, and are not below all of outstanding_.
+  std::deque<Request> cancelled_;     ///< The last transactions of a command whose send() was cancelled.
   Semaphore places_{kSessionCallsMax};
 
   LeaseHolder* holder_ = nullptr;

@@ -25,8 +25,9 @@ chordfs_test(budgets_test
   LABEL sim)
 
 chordfs_test(returning_test
-  SOURCES returning/ended_calls_test.cc returning/journal_backlog_test.cc returning/replay_test.cc
-  DEPENDS chordfs_scenarios
+  SOURCES returning/ended_calls_test.cc returning/interrupted_command_test.cc returning/journal_backlog_test.cc
+    returning/replay_test.cc
+  DEPENDS chordfs_cli_frame chordfs_scenarios
   LABEL sim asan)
 
 chordfs_test(promises_test

@@ -189,6 +189,10 @@ int code_of(const Error& error) {
 
 awaitable<void> Undo::run(FileSystem& files, const std::string& subcommand) {
   auto& runtime = files.client().runtime();
+  // A request that the signal has cancelled is still on its way, and would take effect after it was undone.
+  if (!steps_.empty())
+    add("finish the change that was in flight",
+        [](FileSystem& ring) { return dynamic_cast<RingClient&>(ring.client()).finish_cancelled(); });
   auto until = runtime.now() + kUndoFor;
   for (auto& step : std::exchange(steps_, {})) {
     auto done = co_await step.step(files);
