@@ -112,13 +112,15 @@ awaitable<Result<void>> Decommission::decide(Leave how) {
 
 awaitable<Result<Reply>> Decommission::answer(wire::LeaveRequest request) {
   if (request.step() == wire::LeaveRequest::CANCEL) {
-    ++cancellations_;
+    ++epoch_;
     const auto turn = co_await one_decision_.acquire();
     if (is_final_) co_return Error{Errc::invalid, "the node has handed everything over already: let it join again"};
     REACHED_IF(is_leaving(), "leave is cancelled");
     CO_TRY_VOID(co_await decide(Leave::no));
   } else if (request.step() == wire::LeaveRequest::BEGIN) {
-    const auto cancellations = cancellations_;
+    const auto epoch = epoch_;
+    if (request.epoch() != 0 && request.epoch() != epoch)
+      co_return Error{Errc::stale, "the leave was cancelled meanwhile, or the node has restarted: see chordfs status"};
     if (!is_leaving()) {
       if (parts_.ring.is_alone())
         co_return Error{Errc::not_permitted,
@@ -129,7 +131,7 @@ awaitable<Result<Reply>> Decommission::answer(wire::LeaveRequest request) {
     }
     // A leave that waits for a node to take its arcs can still be forced.
     const auto turn = co_await one_decision_.acquire();
-    if (cancellations == cancellations_)
+    if (epoch == epoch_)
       CO_TRY_VOID(co_await decide(request.force() ? Leave::forced : std::max(how_, Leave::keeps_voters)));
   }
   Reply reply;

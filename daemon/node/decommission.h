@@ -33,6 +33,8 @@ class Decommission {
 
   awaitable<Result<Reply>> answer(wire::LeaveRequest request);
 
+  /// A request to leave names this, so that a late copy of it cannot undo a cancellation.
+  std::uint64_t epoch() const { return epoch_; }
   bool is_leaving() const { return how_ != Leave::no; }
   bool has_left() const { return has_left_; }
 
@@ -51,7 +53,7 @@ class Decommission {
   const std::function<void()> ended_;
   Leave how_ = Leave::no;
   int checks_ = 0;
-  std::uint64_t cancellations_ = 0;
+  std::uint64_t epoch_ = (runtime_.random() >> 1U) + 1;
   bool is_stored_ = true, is_final_ = false, has_left_ = false;
   Semaphore one_decision_{1};
   Signal decided_;

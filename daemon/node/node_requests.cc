@@ -434,6 +434,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   *status.mutable_peer() = self_;
   status.set_version(config_.version);
   status.set_leaving(decommission_->may_leave());
+  status.set_leave_epoch(decommission_->epoch());
   for (auto& view : ring_->neighbours()) *status.add_positions() = std::move(view);
   *status.mutable_lookups() = to_wire(ring_->lookups());
   if (request.fingers()) add_fingers(*ring_, status);

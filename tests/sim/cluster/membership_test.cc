@@ -177,6 +177,19 @@ TEST(Leaving, ACancellationOvertakesTheCheck) {
   }
 }
 
+TEST(Leaving, ALateCopyOfTheRequestDoesNotUndoACancellation) {
+  Cluster bed(4);
+  auto begin = leave_step(wire::LeaveRequest::BEGIN);
+  begin.mutable_leave()->set_epoch(bed.status(1).leave_epoch());
+  ASSERT_TRUE(bed.call(1, leave_step(wire::LeaveRequest::CANCEL)));
+  EXPECT_EQ(bed.call(1, begin).code(), Errc::stale);
+  EXPECT_TRUE(leave_progress(bed, 1).stays());
+
+  begin.mutable_leave()->set_epoch(bed.status(1).leave_epoch());
+  EXPECT_TRUE(bed.call(1, begin));
+  EXPECT_FALSE(leave_progress(bed, 1).stays());
+}
+
 TEST(Leaving, ANodeThatHasLeftCannotStayAndIsNotLost) {
   Cluster bed(4);
   const auto node = bed.leader();

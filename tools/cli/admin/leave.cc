@@ -32,11 +32,12 @@ struct LeaveAsked {
 };
 
 awaitable<Result<wire::LeaveProgress>> send_step(RingClient& client, Endpoint node, wire::LeaveRequest::Step step,
-                                                 bool force) {
+                                                 bool force, std::uint64_t epoch = 0) {
   for (int silences = 0;; ++silences) {
     Request request;
     request.header.mutable_leave()->set_step(step);
     request.header.mutable_leave()->set_force(force);
+    request.header.mutable_leave()->set_epoch(epoch);
     const auto reply = answered(co_await client.call(node, std::move(request), kLeaveTimeout));
     if (reply) co_return reply->header.leave();
     if (reply.code() != Errc::timed_out || silences == kSilencesMax)
@@ -62,9 +63,9 @@ awaitable<Result<void>> follow(RingClient& client, Endpoint node, wire::LeavePro
 }
 
 awaitable<Result<int>> cancel_leave(RingClient& client, Endpoint node) {
-  // An older node would take the request for one to leave.
   CO_TRY(const auto status, co_await ask_status(client, node, {}));
-  if (status.leaving()) {
+  // A request to leave may still be on its way. But an older node would take this one for such a request.
+  if (status.leaving() || status.leave_epoch() != 0) {
     CO_TRY(const auto progress, co_await send_step(client, node, wire::LeaveRequest::CANCEL, false));
     if (!progress.stays())
       co_return Error{Errc::not_supported, node.text() + " runs an older version: restart it to cancel its leave"};
@@ -78,7 +79,8 @@ awaitable<Result<int>> leave(RingClient& client, LeaveAsked asked) {
   CO_TRY(auto node, co_await find_node(client, asked.node));
   if (asked.cancel) co_return co_await cancel_leave(client, node);
   const auto look = co_await look_at_ring(client);
-  CO_TRY(auto progress, co_await send_step(client, node, wire::LeaveRequest::BEGIN, asked.force));
+  CO_TRY(const auto status, co_await ask_status(client, node, {}));
+  CO_TRY(auto progress, co_await send_step(client, node, wire::LeaveRequest::BEGIN, asked.force, status.leave_epoch()));
   if (look) {
     auto after = look->health.map;
     std::erase_if(after.nodes, [&](const ClusterNode& one) { return one.answers && one.at == node; });
