@@ -45,10 +45,13 @@ std::uint64_t Client::lowest_held_block() {
   return block_holds_.empty() ? next_block_ : *block_holds_.front().lock();
 }
 
+Result<wire::QueryAnswer> unwrap(Result<wire::QueryAnswer> answer) {
+  if (answer && answer->error() != 0) return Error{static_cast<Errc>(answer->error()), answer->context()};
+  return answer;
+}
+
 awaitable<Result<wire::QueryAnswer>> Client::query(ArcNumber arc, wire::Query query) {
-  CO_TRY(auto answer, co_await look(arc, std::move(query)));
-  if (answer.error() != 0) co_return Error{static_cast<Errc>(answer.error()), answer.context()};
-  co_return answer;
+  co_return unwrap(co_await look(arc, std::move(query)));
 }
 
 awaitable<Result<std::uint32_t>> Client::level_of(ArcNumber arc) {

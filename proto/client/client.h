@@ -114,6 +114,9 @@ struct Attempts {
   }
 };
 
+/// Returns an error of the tree in the answer as an Error.
+Result<wire::QueryAnswer> unwrap(Result<wire::QueryAnswer> answer);
+
 /// How a transaction is sent.
 struct Sending {
   std::uint64_t opened = 0;  ///< See Client::transact().

@@ -22,6 +22,15 @@ bool is_elsewhere(const Result<wire::QueryAnswer>& answer) {
   return answer && static_cast<Errc>(answer->error()) == Errc::elsewhere;
 }
 
+wire::Query page_query(std::uint64_t dir, std::uint64_t hash, std::uint32_t entries_max) {
+  wire::Query query;
+  auto& read = *query.mutable_read_dir();
+  read.set_dir(dir);
+  read.set_after(cookie_of(hash) - 1);
+  read.set_entries_max(entries_max);
+  return query;
+}
+
 /// What an empty partition that ends with the hash `last` would answer.
 wire::QueryAnswer answer_without_names(const wire::Query& query, std::uint64_t last) {
   wire::QueryAnswer answer;
@@ -37,9 +46,31 @@ wire::QueryAnswer answer_without_names(const wire::Query& query, std::uint64_t l
 }
 }  // namespace
 
-void clip_to_partition(const PartitionList& listed, const wire::ReadDir& read, wire::QueryAnswer& page) {
-  const auto next = std::ranges::upper_bound(listed, hash_after(read.after()));
-  if (next == listed.end() || page.error() != 0) return;
+awaitable<Result<PartitionList>> query_partitions(Client& client, wire::Query query) {
+  const auto arc = client.arc_of_ino(query.read_partitions().dir());
+  CO_TRY(const auto answer, co_await client.query(arc, std::move(query)));
+  PartitionList listed(answer.partitions().begin(), answer.partitions().end());
+  if (!listed.empty() && listed.front() != 0) listed.clear();
+  co_return listed;
+}
+
+void PartitionCache::put(std::uint64_t dir, PartitionList listed) {
+  if (const auto count = listed.size(); count > 0)
+    lists_.put(dir, std::move(listed), count);
+  else
+    lists_.erase(dir);
+}
+
+std::uint64_t PartitionCache::partition_of(std::uint64_t dir, std::uint64_t hash) {
+  const auto* listed = find(dir);
+  return listed != nullptr ? partition_for(*listed, hash) : 0;
+}
+
+void PartitionCache::clip(const wire::ReadDir& read, wire::QueryAnswer& page) {
+  const auto* listed = find(read.dir());
+  if (listed == nullptr || page.error() != 0) return;
+  const auto next = std::ranges::upper_bound(*listed, hash_after(read.after()));
+  if (next == listed->end()) return;
   const auto last = cookie_of(*next - 1);
   auto& entries = *page.mutable_entries();
   const auto beyond = std::ranges::upper_bound(entries, last, {}, &wire::DirEntry::cookie);
@@ -53,41 +84,47 @@ awaitable<Result<wire::QueryAnswer>> DirectoryReader::look(wire::Query query) {
   const auto dir = query.has_lookup() ? query.lookup().dir() : query.read_dir().dir();
   const auto hash = query.has_lookup() ? name_hash(query.lookup().name())
                                        : std::min(hash_after(query.read_dir().after()), kNameHashMax);
-  for (auto [one, end] = skipped_.equal_range(dir); one != end; ++one)
-    if (const auto& gap = one->second; gap.from <= hash && hash <= gap.last)
-      co_return answer_without_names(query, gap.last);
-  const auto* known = known_.find(dir);
-  auto answer = co_await ask(dir, known != nullptr ? partition_for(*known, hash) : 0, query);
-  // Each round finds a partition that begins nearer to the hash.
-  for (PartitionList found; is_elsewhere(answer);) {
-    CO_TRY(const auto listed, co_await list_partitions(dir));
-    if (found.empty() || partition_for(listed, hash) > partition_for(found, hash)) {
-      found = listed;
-    } else {
-      CO_TRY(const auto gap, co_await find_gap(dir, found, hash));
-      if (gap && !gap->has_partition) {
-        const auto loss = fmt::format("directory {:x}: chordfs recover has lost some of its names", dir);
-        if (lost_names_ == LostNames::fail)
-          co_return Error{Errc::elsewhere, loss + ". List it in a mount, which repairs it for later snapshots"};
-        spdlog::warn("{}, so a snapshot shows it without them", loss);
-        skipped_.emplace(dir, *gap);
-        co_return answer_without_names(query, gap->last);
-      }
-      if (!gap || gap->from == partition_for(found, hash)) co_return Error{Errc::busy, kBeingSplit};
-      found.insert(std::ranges::upper_bound(found, gap->from), gap->from);
-    }
-    known_.put(dir, found, found.size());
-    answer = co_await ask(dir, partition_for(found, hash), query);
+  for (PartitionList found;;) {
+    for (auto [one, end] = skipped_.equal_range(dir); one != end; ++one)
+      if (const auto& gap = one->second; gap.from <= hash && hash <= gap.last)
+        co_return answer_without_names(query, gap.last);
+    auto answer = co_await ask(dir, known_.partition_of(dir, hash), query);
+    if (answer && query.has_read_dir()) known_.clip(query.read_dir(), *answer);
+    if (!is_elsewhere(answer)) co_return answer;
+    CO_TRY_VOID(co_await search(dir, hash, found));
   }
-  if (known = known_.find(dir); known != nullptr && answer && query.has_read_dir())
-    clip_to_partition(*known, query.read_dir(), *answer);
-  co_return answer;
+}
+
+awaitable<Result<void>> DirectoryReader::search(std::uint64_t dir, std::uint64_t hash, PartitionList& found) {
+  CO_TRY(auto listed, co_await list_partitions(dir));
+  if (found.empty() || partition_for(listed, hash) > partition_for(found, hash)) {
+    found = std::move(listed);
+  } else {
+    CO_TRY(const auto gap, co_await find_gap(dir, found, hash));
+    if (gap && !gap->has_partition) co_return skip(dir, *gap);
+    if (!gap || gap->from == partition_for(found, hash)) co_return Error{Errc::busy, kBeingSplit};
+    found.insert(std::ranges::upper_bound(found, gap->from), gap->from);
+  }
+  known_.put(dir, found);
+  co_return Result<void>();
+}
+
+Result<void> DirectoryReader::skip(std::uint64_t dir, const Gap& lost) {
+  const auto loss = fmt::format("directory {:x}: chordfs recover has lost some of its names", dir);
+  if (lost_names_ == LostNames::fail)
+    return {Errc::elsewhere, loss + ". List it in a mount, which repairs it for later snapshots"};
+  spdlog::warn("{}, so a snapshot shows it without them", loss);
+  skipped_.emplace(dir, lost);
+  return {};
 }
 
 awaitable<Result<wire::QueryAnswer>> DirectoryReader::query(wire::Query query) {
-  CO_TRY(auto answer, co_await look(std::move(query)));
-  if (answer.error() != 0) co_return Error{static_cast<Errc>(answer.error()), answer.context()};
-  co_return answer;
+  co_return unwrap(co_await look(std::move(query)));
+}
+
+awaitable<Result<wire::QueryAnswer>> DirectoryReader::read_page(std::uint64_t dir, std::uint64_t hash,
+                                                                std::uint32_t entries_max) {
+  return query(page_query(dir, hash, entries_max));
 }
 
 awaitable<Result<PartitionList>> DirectoryReader::list_partitions(std::uint64_t dir) {
@@ -95,9 +132,8 @@ awaitable<Result<PartitionList>> DirectoryReader::list_partitions(std::uint64_t 
   query.set_at(cut_);
   query.set_at_dir(top_);
   query.mutable_read_partitions()->set_dir(dir);
-  CO_TRY(const auto answer, co_await client_.query(client_.arc_of_ino(dir), std::move(query)));
-  PartitionList listed(answer.partitions().begin(), answer.partitions().end());
-  if (listed.empty() || listed.front() != 0) listed.assign(1, 0);
+  CO_TRY(auto listed, co_await query_partitions(client_, std::move(query)));
+  if (listed.empty()) listed.push_back(0);
   co_return listed;
 }
 
@@ -121,12 +157,7 @@ awaitable<Result<wire::QueryAnswer>> DirectoryReader::ask(std::uint64_t dir, std
 
 /// A partition that a split is about to create counts as there, because the query waits for the split.
 awaitable<Result<bool>> DirectoryReader::has_hash(std::uint64_t dir, std::uint64_t from, std::uint64_t hash) {
-  wire::Query query;
-  auto& read = *query.mutable_read_dir();
-  read.set_dir(dir);
-  read.set_after(hash == 0 ? 0 : cookie_of(hash - 1));
-  read.set_entries_max(1);
-  CO_TRY(const auto answer, co_await ask(dir, from, std::move(query)));
+  CO_TRY(const auto answer, co_await ask(dir, from, page_query(dir, hash, 1)));
   const auto error = static_cast<Errc>(answer.error());
   if (error != Errc::ok && error != Errc::elsewhere) co_return Error{error, answer.context()};
   co_return error == Errc::ok;

@@ -19,9 +19,26 @@ namespace chordfs {
 /// The first name hash of each partition of a directory, in order.
 using PartitionList = std::vector<std::uint64_t>;
 
-/// Ends the page that answers `read` before the next listed partition. After `chordfs recover` an arc may have
-/// forgotten a split, and would list a range whose names are looked up and created in another arc.
-void clip_to_partition(const PartitionList& listed, const wire::ReadDir& read, wire::QueryAnswer& page);
+/// Sends a ReadPartitions to the directory's inode. The list is empty if the directory is not partitioned.
+awaitable<Result<PartitionList>> query_partitions(Client& client, wire::Query query);
+
+/// Remembers the partitions of split directories. Any other directory is taken to have one.
+class PartitionCache {
+ public:
+  /// Returns null if the directory is not known to be partitioned.
+  const PartitionList* find(std::uint64_t dir) { return lists_.find(dir); }
+  void put(std::uint64_t dir, PartitionList listed);
+  /// Returns where the partition with this name hash begins.
+  std::uint64_t partition_of(std::uint64_t dir, std::uint64_t hash);
+  /// Ends the page that answers `read` before the next listed partition. After `chordfs recover` an arc may have
+  /// forgotten a split, and would list a range whose names are looked up and created in another arc.
+  void clip(const wire::ReadDir& read, wire::QueryAnswer& page);
+
+ private:
+  static constexpr std::size_t kPartitionsKnownMax = 65536;
+
+  Lru<std::uint64_t, PartitionList> lists_{kPartitionsKnownMax};
+};
 
 class DirectoryReader {
  public:
@@ -45,14 +62,17 @@ class DirectoryReader {
   awaitable<Result<wire::QueryAnswer>> look(wire::Query query);
   /// Calls look(), and returns an error of the tree as an Error.
   awaitable<Result<wire::QueryAnswer>> query(wire::Query query);
-  /// Asks the directory's inode. One that is not split has the single partition 0.
+  /// Returns a page that begins with the names of this hash.
+  awaitable<Result<wire::QueryAnswer>> read_page(std::uint64_t dir, std::uint64_t hash, std::uint32_t entries_max);
+  /// A directory that is not partitioned gets the single partition 0.
   awaitable<Result<PartitionList>> list_partitions(std::uint64_t dir);
   /// Returns nothing if a listed partition has the hash. A split that runs meanwhile gives a gap with a partition.
   awaitable<Result<std::optional<Gap>>> find_gap(std::uint64_t dir, const PartitionList& listed, std::uint64_t hash);
 
  private:
-  static constexpr std::size_t kPartitionsKnownMax = 65536;
-
+  /// Finds a partition that begins nearer to the hash than those `found` so far, or that the names there are lost.
+  awaitable<Result<void>> search(std::uint64_t dir, std::uint64_t hash, PartitionList& found);
+  Result<void> skip(std::uint64_t dir, const Gap& lost);
   /// Asks the partition that begins at `from`.
   awaitable<Result<wire::QueryAnswer>> ask(std::uint64_t dir, std::uint64_t from, wire::Query query);
   awaitable<Result<bool>> has_hash(std::uint64_t dir, std::uint64_t from, std::uint64_t hash);
@@ -62,7 +82,7 @@ class DirectoryReader {
   Client& client_;
   const std::uint64_t cut_, top_;
   const LostNames lost_names_;
-  Lru<std::uint64_t, PartitionList> known_{kPartitionsKnownMax};
+  PartitionCache known_;
   std::multimap<std::uint64_t, Gap> skipped_;  ///< By directory.
 };
 

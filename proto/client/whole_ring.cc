@@ -27,15 +27,6 @@ awaitable<Result<wire::Inode>> read_inode(Client& client, std::uint64_t ino) {
 }
 }  // namespace
 
-awaitable<Result<wire::QueryAnswer>> read_dir_page(Client& client, DirectoryPlace from, std::uint32_t entries_max) {
-  wire::Query query;
-  query.mutable_read_dir()->set_dir(from.dir);
-  query.mutable_read_dir()->set_after(cookie_of(from.hash) - 1);
-  query.mutable_read_dir()->set_entries_max(entries_max);
-  DirectoryReader reader(client, from.cut);
-  co_return co_await reader.query(std::move(query));
-}
-
 awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& client, ArcNumber arc) {
   wire::Query query;
   query.mutable_get_placement();
@@ -228,10 +219,11 @@ awaitable<Result<std::vector<wire::QuotaUsage>>> list_quotas(Client& client) {
 
 awaitable<std::optional<std::string>> known_path(Client& client, std::uint64_t ino) {
   std::string path;
+  DirectoryReader reader(client);
   for (int level = 0; ino != kRootIno; ++level) {
     const auto inode = co_await read_inode(client, ino);
     if (!inode || !inode->attr().has_name_hash() || level == kLevelsMax) co_return std::nullopt;
-    const auto page = co_await read_dir_page(client, {inode->attr().parent(), inode->attr().name_hash()}, 1);
+    const auto page = co_await reader.read_page(inode->attr().parent(), inode->attr().name_hash(), 1);
     if (!page) co_return std::nullopt;
     const auto entry = std::ranges::find(page->entries(), ino, &wire::DirEntry::ino);
     if (entry == page->entries().end()) co_return std::nullopt;

@@ -53,12 +53,6 @@ awaitable<Result<void>> settle_sums(Client& client);
 awaitable<Result<void>> settle_sums(Client& client, std::vector<ArcNumber> arcs);
 /// Returns the directories that have a quota, without those in the trash.
 awaitable<Result<std::vector<wire::QuotaUsage>>> list_quotas(Client& client);
-struct DirectoryPlace {
-  std::uint64_t dir = 0, hash = 0;
-  std::uint64_t cut = 0;  ///< That of a snapshot, or 0.
-};
-/// Returns a page of a directory that begins with the names of this hash, from whichever partition has them.
-awaitable<Result<wire::QueryAnswer>> read_dir_page(Client& client, DirectoryPlace from, std::uint32_t entries_max);
 /// Returns the path of an inode without a search. Nothing: it has no name, or an inode on the way does not know its
 /// own.
 awaitable<std::optional<std::string>> known_path(Client& client, std::uint64_t ino);

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "proto/base/at_once.h"
+#include "proto/client/directory_reader.h"
 #include "proto/client/whole_ring.h"
 #include "proto/fsck/tree_walk.h"
 #include "proto/snapshots/catalog.h"
@@ -67,7 +68,8 @@ class PlaceFinder {
 
   /// Returns the empty string if the parent has no such entry.
   awaitable<Result<std::string>> name_at(wire::Attr attr, std::uint64_t cut) {
-    const auto page = co_await read_dir_page(client_, {attr.parent(), attr.name_hash(), cut}, 1);
+    DirectoryReader reader(client_, cut);
+    const auto page = co_await reader.read_page(attr.parent(), attr.name_hash(), 1);
     if (is_removed(page.code())) co_return std::string();
     if (!page) co_return page.error();
     const auto entry = std::ranges::find(page->entries(), attr.ino(), &wire::DirEntry::ino);

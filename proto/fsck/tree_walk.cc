@@ -4,7 +4,7 @@
 #include <set>
 #include <vector>
 
-#include "proto/client/whole_ring.h"
+#include "proto/client/directory_reader.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/posix/names.h"
@@ -15,25 +15,28 @@ namespace {
 /// A split may move the entries while they are searched for.
 constexpr int kDirPageAttempts = 3;
 
-awaitable<Result<wire::QueryAnswer>> read_page(ArcQueries& arcs, DirectoryPlace from) {
-  const auto failed = arcs.failed().find(arcs.client().arc_of_ino(from.dir));
+awaitable<Result<wire::QueryAnswer>> read_page(ArcQueries& arcs, DirectoryReader& reader, std::uint64_t dir,
+                                               std::uint64_t hash) {
+  const auto failed = arcs.failed().find(arcs.client().arc_of_ino(dir));
   if (failed != arcs.failed().end()) co_return failed->second;
   for (int attempt = 1;; ++attempt) {
-    auto page = co_await read_dir_page(arcs.client(), from, kDirEntriesPerPageMax);
-    if (page || is_removed(page.code()) || ends_check(page.code()) || attempt == kDirPageAttempts) co_return page;
+    auto page = co_await reader.read_page(dir, hash, kDirEntriesPerPageMax);
+    const bool is_final = page || is_removed(page.code()) || ends_check(page.code()) || page.code() == Errc::elsewhere;
+    if (is_final || attempt == kDirPageAttempts) co_return page;
   }
 }
 }  // namespace
 
 awaitable<Result<void>> walk_tree(ArcQueries& arcs,
                                   std::function<awaitable<Result<void>>(const DirectoryPage&)> visit) {
+  DirectoryReader reader(arcs.client());
   // A damaged tree may have a loop.
   std::set<std::uint64_t> seen{kRootIno};
   for (std::vector<std::pair<std::uint64_t, std::string>> pending{{kRootIno, ""}}; !pending.empty();) {
     const auto [dir, path] = std::move(pending.back());
     pending.pop_back();
     for (std::uint64_t hash = 0; hash <= kNameHashMax;) {
-      const auto page = co_await read_page(arcs, {dir, hash});
+      const auto page = co_await read_page(arcs, reader, dir, hash);
       if (ends_check(page.code())) co_return page.error();
       if (!page && !is_removed(page.code())) arcs.give_up(arcs.client().arc_of_ino(dir), page.error());
       if (!page) break;

@@ -192,5 +192,19 @@ TEST_P(PartitionRepair, TheDirectoryCanBeMadeImmutableAfterwards) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, PartitionRepair, testing::Values(RolledBack::taker, RolledBack::home, RolledBack::both));
 
+using FailedSplit = PartitionRepair;
+
+TEST_F(FailedSplit, LeavesADirectoryThatCanBeRemoved) {
+  Visitor(ring_).run([this](FileSystem& files) -> awaitable<void> {
+    wire::Step step;
+    step.mutable_partition_directory()->set_dir(dir_);
+    co_await run_step(files.client(), 0, step);
+    EXPECT_TRUE(co_await files.set_attributes(dir_, {.flags = kFlagAppend}));
+    EXPECT_TRUE(co_await files.set_attributes(dir_, {.flags = 0}));
+    for (int i = 0; i < kNames; ++i) EXPECT_TRUE(co_await files.unlink(dir_, std::to_string(i)));
+    EXPECT_TRUE(co_await files.remove_directory(kRootIno, "large"));
+  });
+}
+
 }  // namespace
 }  // namespace chordfs

@@ -1,9 +1,7 @@
 #include "fuse/fs/cache/partitions.h"
 
-#include <algorithm>
 #include <set>
 
-#include "proto/client/directory_reader.h"
 #include "proto/wire/posix/names.h"
 
 namespace chordfs::fs {
@@ -13,13 +11,7 @@ ArcNumber Partitions::arc_of(const EntryPlace& place) {
 }
 
 ArcNumber Partitions::arc_of(Ino dir, std::uint64_t hash) {
-  const auto* froms = known_.find(dir);
-  if (!froms) return client_.arc_of_ino(dir);
-  return arc_of_partition(client_.arcs(), dir, *std::prev(std::ranges::upper_bound(*froms, hash)));
-}
-
-void Partitions::clip(const wire::ReadDir& read, wire::QueryAnswer& page) {
-  if (const auto* listed = known_.find(read.dir())) clip_to_partition(*listed, read, page);
+  return arc_of_partition(client_.arcs(), dir, known_.partition_of(dir, hash));
 }
 
 std::vector<Partitions::Range> Partitions::all(Ino dir) {
@@ -37,15 +29,11 @@ awaitable<Result<void>> Partitions::learn(Ino dir, std::optional<std::uint64_t> 
   wire::Query query;
   query.mutable_read_partitions()->set_dir(dir);
   if (missing) query.mutable_read_partitions()->set_missing(*missing);
-  auto answer = co_await client_.query(client_.arc_of_ino(dir), std::move(query));
+  auto listed = co_await query_partitions(client_, std::move(query));
   const bool gone =
-      answer.code() == Errc::not_found || answer.code() == Errc::bad_handle || answer.code() == Errc::not_directory;
-  if (!answer && !gone) co_return answer.error();
-  if (gone || answer->partitions().empty() || answer->partitions(0) != 0)
-    known_.erase(dir);
-  else
-    known_.put(dir, {answer->partitions().begin(), answer->partitions().end()},
-               static_cast<std::size_t>(answer->partitions_size()));
+      listed.code() == Errc::not_found || listed.code() == Errc::bad_handle || listed.code() == Errc::not_directory;
+  if (!listed && !gone) co_return listed.error();
+  known_.put(dir, gone ? PartitionList() : *std::move(listed));
   co_return Result<void>();
 }
 

@@ -4,14 +4,13 @@
 // asks again. A directory of which nothing is known is taken for one that has all its entries beside its inode, as most
 // have.
 //
-// Owner: Core. Thread: the Runtime's. Limits: kPartitionsKnownMax partitions of all directories together.
+// Owner: Core. Thread: the Runtime's. Limits: those of PartitionCache.
 
 #include <optional>
 #include <vector>
 
 #include "fuse/fs/calls.h"
-#include "proto/base/lru.h"
-#include "proto/client/client.h"
+#include "proto/client/directory_reader.h"
 
 namespace chordfs::fs {
 
@@ -24,8 +23,7 @@ class Partitions {
   /// Of the first name whose hash is at least `hash`, or of where it would be.
   ArcNumber arc_of(Ino dir, std::uint64_t hash);
 
-  /// Applies clip_to_partition() to the answer to a ReadDir.
-  void clip(const wire::ReadDir& read, wire::QueryAnswer& page);
+  void clip(const wire::ReadDir& read, wire::QueryAnswer& page) { known_.clip(read, page); }
 
   /// Name hashes [from, end], in an arc.
   struct Range {
@@ -42,10 +40,8 @@ class Partitions {
   awaitable<Result<void>> learn(wire::Transaction transaction);
 
  private:
-  static constexpr std::size_t kPartitionsKnownMax = 65536;
-
   Client& client_;
-  Lru<Ino, std::vector<std::uint64_t>> known_{kPartitionsKnownMax};  ///< Where each partition begins.
+  PartitionCache known_;
 };
 
 }  // namespace chordfs::fs
