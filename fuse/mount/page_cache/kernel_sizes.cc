@@ -6,7 +6,6 @@
 #include <optional>
 #include <utility>
 
-#include "fuse/mount/caller/descriptors.h"
 #include "fuse/mount/caller/rights.h"
 #include "fuse/mount/kernel/attributes.h"
 
@@ -15,8 +14,9 @@ namespace chordfs::mount {
 namespace {
 /// An invalidation may cross the reply with the attributes too.
 constexpr int kFetchAttempts = 40;
+}  // namespace
 
-struct SizeProbe {
+struct KernelSizes::Probe {
   FileId file;
   pid_t thread = 0;
   std::string descriptor = {};
@@ -28,7 +28,6 @@ struct SizeProbe {
     size = handle ? kernel_size(*handle, file, freshness) : kernel_size(descriptor, file, freshness);
   }
 };
-}  // namespace
 
 void KernelSizes::start(std::string device) {
   device_ = std::move(device);
@@ -57,15 +56,14 @@ bool KernelSizes::has_only_grown(const wire::Attr& attr) {
 awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_dropped) {
   co_await raise(ino, were_pages_dropped);
   const auto file = files_.open_state(ino);
-  if (file && (were_pages_dropped || file->has_changed || is_restarted_) && needs_check(ino, thread))
+  if (file && (were_pages_dropped || file->has_changed || is_restarted_) && needs_check(ino, *file, thread))
     co_await lower(ino, thread);
 }
 
-bool KernelSizes::needs_check(Ino ino, pid_t thread) {
-  const auto file = files_.open_state(ino);
-  if (!file || device_.empty()) return false;
+bool KernelSizes::needs_check(Ino ino, const FileSystem::OpenState& file, pid_t thread) {
+  if (device_.empty()) return false;
   const auto* last = checks_.find(ino);
-  return last == nullptr || last->generation != file->generation || last->failed_for.value_or(thread) != thread;
+  return last == nullptr || last->generation != file.generation || last->failed_for.value_or(thread) != thread;
 }
 
 void KernelSizes::warn_of_unreachable(Ino ino) {
@@ -76,24 +74,27 @@ void KernelSizes::warn_of_unreachable(Ino ino) {
       ino);
 }
 
+awaitable<Result<void>> KernelSizes::fetch(Ino ino, std::shared_ptr<Probe> probe, Freshness freshness) {
+  const auto look = [=] { probe->look(freshness); };
+  co_await invalidator_.call(look);
+  if (probe->size || probe->handle || !may_open_by_handle_) co_return Result<void>();
+  CO_TRY(const auto attr, co_await files_.get_attributes(ino));
+  probe->handle = {ino, generation_of(attr)};
+  co_await invalidator_.call(look);
+  co_return Result<void>();
+}
+
 awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
   const auto turn = co_await fetches_.acquire();
   // A raise in flight may have the size from before the truncation.
   co_await invalidator_.wait_for_raise(ino);
-  if (!needs_check(ino, thread)) co_return;
-  // The other thread shares this, because the call may be cancelled.
-  const auto probe = std::make_shared<SizeProbe>(FileId{device_, files_.st_ino_of(ino)}, thread);
   auto file = files_.open_state(ino);
+  if (!file || !needs_check(ino, *file, thread)) co_return;
+  // The other thread shares this, because the call may be cancelled.
+  const auto probe = std::make_shared<Probe>(FileId{device_, files_.st_ino_of(ino)}, thread);
   for (int attempt = 0; file && attempt <= kFetchAttempts; ++attempt) {
     const auto generation = file->generation;
-    const auto look = [=] { probe->look(attempt == 0 ? Freshness::cached : Freshness::revalidated); };
-    co_await invalidator_.call(look);
-    if (!probe->size && !probe->handle && may_open_by_handle_) {
-      const auto attr = co_await files_.get_attributes(ino);
-      if (!attr) co_return;
-      probe->handle = {ino, generation_of(*attr)};
-      co_await invalidator_.call(look);
-    }
+    if (!co_await fetch(ino, probe, attempt == 0 ? Freshness::cached : Freshness::revalidated)) co_return;
     file = files_.open_state(ino);
     const auto size = probe->size;
     if (file && !size && probe->descriptor.empty()) {

@@ -14,10 +14,12 @@
 
 #include <array>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
 #include "fuse/fs/filesystem.h"
+#include "fuse/mount/caller/descriptors.h"
 #include "fuse/mount/page_cache/direct_reads.h"
 #include "fuse/mount/page_cache/invalidator.h"
 
@@ -46,6 +48,7 @@ class KernelSizes {
   static constexpr std::size_t kFilesMax = 1024;
   /// Each takes one of the Invalidator's threads, and the reply that it waits for may need another.
   static constexpr std::size_t kFetchesMax = kInvalidatorThreads / 4;
+  struct Probe;
   struct Summary {
     std::uint64_t size = 0;
     std::array<std::uint32_t, 3> permissions{};
@@ -57,7 +60,9 @@ class KernelSizes {
   };
   static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
 
-  bool needs_check(Ino ino, pid_t thread);
+  bool needs_check(Ino ino, const FileSystem::OpenState& file, pid_t thread);
+  /// Has the probe find the kernel's size, by a file handle if no descriptor leads to the file.
+  awaitable<Result<void>> fetch(Ino ino, std::shared_ptr<Probe> probe, Freshness freshness);
   void warn_of_unreachable(Ino ino);
   awaitable<void> lower(Ino ino, pid_t thread);
 

@@ -1,11 +1,12 @@
 #include "fuse/mount/caller/descriptors.h"
 
-#include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
+
+#include "proto/base/process/mount_table.h"
 
 namespace chordfs::mount {
 namespace {
@@ -15,7 +16,7 @@ TEST(Descriptors, LeadToAFileOnlyOnItsDeviceAndWhileItIsOpen) {
   struct stat status{};
   ASSERT_EQ(ftruncate(descriptor, 7), 0);
   ASSERT_EQ(fstat(descriptor, &status), 0);
-  const FileId file{fmt::format("{}:{}", major(status.st_dev), minor(status.st_dev)), status.st_ino};
+  const FileId file{device_text(major(status.st_dev), minor(status.st_dev)), status.st_ino};
 
   const auto path = find_descriptor(gettid(), file);
   EXPECT_EQ(kernel_size(path, file, Freshness::cached), 7U);
