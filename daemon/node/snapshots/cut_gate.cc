@@ -36,8 +36,8 @@ awaitable<Result<void>> CutGate::flush(wire::CutRequest request) {
     wire::Query query;
     query.mutable_arc_usage();
     CO_TRY(const auto usage, co_await ask(arcs_, request.arcs(0), std::move(query)));
-    // From this level on all takers ask again. A mount may need that long to get around a sick node.
-    if (supports(usage.level(), feature::kChangeCounters)) deadline.stall = kFlushStallMax;
+    // A mount may need that long to get around a sick node.
+    if (supports(usage.level(), feature::kRepeatedFlush)) deadline.stall = kFlushStallMax;
   }
   // A node that stops sends no number.
   const auto id = request.number() != 0 ? request.number() : runtime_.random();
