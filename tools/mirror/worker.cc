@@ -179,6 +179,8 @@ awaitable<Result<void>> Worker::finish_round(RingClient& source) {
     co_return Error{
         done.code(),
         done.error().context + ". If you replace or remove the file at the primary, run chordfs mirror sync --restart"};
+  if (done.code() == Errc::elsewhere)
+    co_return Error{done.code(), done.error().context + ". Then run chordfs mirror sync --restart"};
   CO_TRY_VOID(done);
   const auto released = co_await release_source_snapshots(source);
   co_return released ? released : at_primary(record_, released.error());
