@@ -9,6 +9,7 @@
 
 #include "proto/base/reached.h"
 #include "proto/base/text/printable.h"
+#include "proto/base/tunable.h"
 #include "proto/client/introductions.h"
 #include "proto/client/under_way.h"
 #include "proto/rpc/endpoint.h"
@@ -24,6 +25,16 @@ constexpr std::size_t kViaMax = 32;
 /// How much longer a node may take for each megabyte of a request, which several nodes write to their disks. It is so
 /// short that, if the node is frozen, enough of the call's time is left for the leader that follows it.
 constexpr Duration kPerMegabyte = 125ms;
+
+/// A node that does not lead refuses a request only when it has received all of it. So a payload of this size waits
+/// until a small request has found the leader.
+TUNABLE(std::size_t, kProbedBytesMin, 128U << 10, 2048);
+
+Request leader_probe(ArcNumber arc) {
+  Request request;
+  request.header.mutable_arc_view()->set_arc(arc);
+  return request;
+}
 
 /// How often nodes are asked whether an arc's majority lives, and how long each may take to answer.
 constexpr Duration kAskAroundEvery = 400ms, kAskAroundTime = 5s;
@@ -52,9 +63,7 @@ void heed(Patience& patience, const Reply& reply, Time now) {
 /// False: no answer.
 awaitable<bool> ask_for_majority(Router& router, ArcNumber arc, Endpoint node, Duration within,
                                  std::weak_ptr<Patience> call) {
-  Request request;
-  request.header.mutable_arc_view()->set_arc(arc);
-  auto reply = co_await router.call(node, std::move(request), within);
+  auto reply = co_await router.call(node, leader_probe(arc), within);
   if (auto patience = call.lock(); patience && reply) {
     heed(*patience, *reply, router.runtime().now());
     patience->answers(node);
@@ -385,11 +394,18 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
       continue;
     }
     if (attempts != nullptr) CO_TRY_VOID(attempts->prepare(request.header));
+    std::optional<Request> probe;
+    if (request.payload.size() >= kProbedBytesMin && leader_of(arc) != node) probe = leader_probe(arc);
     ArcCall::Asked asked;
-    auto reply = co_await ask(call, *std::move(node), request, asked, attempts);
+    auto reply = co_await ask(call, *std::move(node), probe ? *probe : request, asked, probe ? nullptr : attempts);
     learn(arc, asked, guess);
     switch (call.take(asked, runtime_.now())) {
       case ArcCall::Then::answered:
+        if (probe && reply) {
+          REACHED("leader is found before a block is sent");
+          call.again(std::move(asked.node));
+          break;
+        }
         if (const auto outage = outages_.answered(arc, runtime_.now()); outage && hooks_.timeout() > 0s)
           spdlog::info("the ring answers again after {} s", *outage / 1s);
         if (reply && guess && asked.node == guess->at && !call.looked_up()) count_guess();

@@ -313,6 +313,25 @@ TEST_F(SickNode, FullLinksCarryEachBlockOnceAndRaiseNoAlarm) {
   }
 }
 
+TEST_F(SickNode, NoBlockIsSentToANodeThatWouldRefuseItAsAFollower) {
+  put(1);
+  // The leader times out, so the client asks the other nodes first.
+  network.cut(console, ring.host(sick));
+  world.after(1100ms, [this] { network.heal(); });
+  std::size_t sent = 0;
+  network.options().refuse = [&](const SimHost& from, const Request& request) {
+    if (&from == &console && request.header.has_put_block()) ++sent;
+    return Result<void>();
+  };
+  Request request{.header = {}, .payload = contents};
+  request.header.mutable_put_block()->set_block(user.new_block(kRootIno));
+  request.header.mutable_put_block()->set_crc(crc32c(contents.view()));
+  network.options().relays = false;
+  EXPECT_TRUE(world.run(user.call_arc(0, std::move(request))));
+  EXPECT_EQ(sent, 2U);
+  network.options() = {};
+}
+
 TEST_F(SickNode, ALargeRequestCrossesAThinLinkOnce) {
   limit(console, kMegabit / 4);
   EXPECT_EQ(change(400'000), Errc::ok);
