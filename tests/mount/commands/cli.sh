@@ -145,6 +145,21 @@ interrupted temporary put -r --limit 1 "$work/tree" /interrupted
 temporary && fail "an interrupted put -r leaves its part"
 interrupted "test -e $work/slow-tree.part" get -r --limit 1 /a "$work/slow-tree"
 [ ! -e "$work/slow-tree" ] && [ ! -e "$work/slow-tree.part" ] || fail "an interrupted get -r leaves something"
+# The cleanup waits for the ring, and a second signal ends it.
+CHORDFS_TEST=$work "$bin/chordfs" put --limit 1 "$work/large" /interrupted >"$work/out" 2>"$work/err" </dev/null &
+pid=$!
+wait_until "put is under way" 60 temporary
+kill -s STOP "${node_pid[@]}"
+kill -s TERM $pid
+wait_until "put says that it cleans up" 60 grep -q 'cleaning up' "$work/err"
+kill -s TERM $pid
+code=0
+wait $pid || code=$?
+kill -s CONT "${node_pid[@]}"
+[ $code -eq 143 ] || fail "put ends with $code after two signals"
+grep -q 'could not remove the temporary copy' "$work/err" || fail "put does not say what it leaves: $(cat "$work/err")"
+wait_whole a
+chordfs rm "/$(chordfs ls / | grep '^\.chordfs-put\.')"
 step "interrupted, undone, resumed"
 
 # On a terminal.

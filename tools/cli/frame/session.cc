@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <optional>
+#include <tuple>
 
 #include "proto/base/text/printable.h"
 #include "proto/rpc/endpoint.h"
@@ -22,9 +23,14 @@ namespace chordfs::cli {
 namespace {
 constexpr Duration kUndoFor = 60s;
 constexpr Duration kUndoPause = 200ms;
+/// A signal within this time of the first is taken for the same, as `timeout` sends two, and people press twice.
+constexpr Duration kQuickCleanupMax = 1s;
 
 /// After the work, whether or not it went well: nothing cancels it.
-using Afterwards = std::function<awaitable<void>(bool well)>;
+struct Afterwards {
+  std::function<awaitable<void>(bool well)> run = {};
+  const Undo* undo = nullptr;
+};
 
 /// An Entrance is one way into a ring. If its ring is known, no other may answer there.
 struct Entrance {
@@ -77,7 +83,9 @@ std::string line_of(const Error& error) {
 class Run {
  public:
   Run(AsioRuntime& runtime, const Shared& shared, const Entrance& entrance)
-      : entrance_(entrance),
+      : runtime_(runtime),
+        name_(shared.name),
+        entrance_(entrance),
         signals_(runtime.executor(), SIGINT, SIGTERM, SIGHUP),
         ring_(runtime, entrance.nodes),
         tasks_(runtime) {
@@ -90,8 +98,15 @@ class Run {
     auto result = co_await result_.wait();
     tasks_.stop();
     co_await tasks_.join();
-    signals_.clear();  // From here on a second signal ends the process.
-    if (afterwards) co_await afterwards(result && *result == kDone);
+    if (afterwards.run) {
+      TaskGroup watchers(runtime_);
+      watchers.spawn("announce the cleanup", announce(*afterwards.undo));
+      watchers.spawn("wait for signals", give_up_at_signal(*afterwards.undo, result.code() == Errc::cancelled));
+      co_await afterwards.run(result && *result == kDone);
+      watchers.stop();
+      co_await watchers.join();
+    }
+    signals_.clear();  // From here on a signal ends the process.
     co_await ring_.stop();
     co_return result;
   }
@@ -102,6 +117,21 @@ class Run {
   awaitable<void> wait_for_signal() {
     co_await signals_.async_wait(asio::use_awaitable);
     result_.set(Error{Errc::cancelled, "interrupted"});
+  }
+
+  awaitable<void> announce(const Undo& undo) {
+    co_await runtime_.sleep(kQuickCleanupMax);
+    if (!undo.pending().empty()) complain(name_, "cleaning up: another signal would leave that unfinished");
+  }
+
+  awaitable<void> give_up_at_signal(const Undo& undo, bool was_interrupted) {
+    const auto ignored_until = runtime_.now() + (was_interrupted ? kQuickCleanupMax : 0s);
+    int signal = 0;
+    do signal = co_await signals_.async_wait(asio::use_awaitable);
+    while (runtime_.now() < ignored_until);
+    for (const auto& what : undo.pending()) complain(name_, fmt::format("could not {}: interrupted", what));
+    signals_.clear();
+    std::ignore = std::raise(signal);
   }
 
   awaitable<void> perform(const KeyWork& work) {
@@ -118,6 +148,8 @@ class Run {
     result_.set(std::move(result));
   }
 
+  Runtime& runtime_;
+  const std::string name_;
   const Entrance& entrance_;
   bool has_connected_ = false;
   asio::signal_set signals_;
@@ -165,6 +197,11 @@ awaitable<Result<int>> start_and_work(FileSystem& files, Undo& undo, const Share
   co_return co_await work(files, undo);
 }
 
+awaitable<Result<void>> finish_cancelled(FileSystem& files) {
+  const auto done = co_await dynamic_cast<RingClient&>(files.client()).finish_cancelled();
+  co_return done ? done : about("its directory", done.error());
+}
+
 bool worth_another_try(Errc code) {
   return code == Errc::unavailable || code == Errc::unreachable || code == Errc::timed_out || code == Errc::busy;
 }
@@ -190,11 +227,10 @@ int code_of(const Error& error) {
 awaitable<void> Undo::run(FileSystem& files, const std::string& subcommand) {
   auto& runtime = files.client().runtime();
   // A request that the signal has cancelled is still on its way, and would take effect after it was undone.
-  if (!steps_.empty())
-    add("finish the change that was in flight",
-        [](FileSystem& ring) { return dynamic_cast<RingClient&>(ring.client()).finish_cancelled(); });
+  if (!steps_.empty()) add("learn the outcome of the last change", finish_cancelled);
   auto until = runtime.now() + kUndoFor;
-  for (auto& step : std::exchange(steps_, {})) {
+  for (; !steps_.empty(); steps_.pop_front()) {
+    const auto& step = steps_.front();
     auto done = co_await step.step(files);
     while (!done && worth_another_try(done.code()) && runtime.now() < until) {
       co_await runtime.sleep(kUndoPause);
@@ -204,12 +240,18 @@ awaitable<void> Undo::run(FileSystem& files, const std::string& subcommand) {
   }
 }
 
+std::vector<std::string> Undo::pending() const {
+  std::vector<std::string> all;
+  for (const auto& step : steps_) all.push_back(step.what);
+  return all;
+}
+
 int with_client(const Shared& shared, ClientWork work) {
-  return run(shared, [&](RingClient& client, Guard&) { return work(client); }, nullptr);
+  return run(shared, [&](RingClient& client, Guard&) { return work(client); }, {});
 }
 
 int with_keys(const Shared& shared, KeyWork work) {
-  return run(shared, work, nullptr);
+  return run(shared, work, {});
 }
 
 int with_files(const Shared& shared, Opens opens, FileWork work) {
@@ -230,7 +272,7 @@ int with_files(const Shared& shared, Opens opens, FileWork work) {
     co_await files->stop();
     files.reset();  // Before the client that it stands on.
   };
-  return run(shared, connected, afterwards);
+  return run(shared, connected, {afterwards, &undo});
 }
 
 int with_client_and_files(const Shared& shared, TreeWork work) {

@@ -1,6 +1,6 @@
 #pragma once
 // Session: one connection of the command to a ring, and what is done over it. Ends well however it ends: done, failed,
-// or interrupted by SIGINT, SIGTERM or SIGHUP; a second signal ends the process at once.
+// or interrupted by SIGINT, SIGTERM or SIGHUP; a second signal names what is not undone yet, and ends the process.
 //
 // Owner: a subcommand. Thread: main's, which runs the event loop inside. Errors: printed as one line on stderr,
 // `chordfs SUBCOMMAND: what happened, to what, what to do`; the exit code is returned.
@@ -8,6 +8,7 @@
 #include <functional>
 #include <list>
 #include <string>
+#include <vector>
 
 #include "fuse/fs/filesystem.h"
 #include "proto/client/ring_client.h"
@@ -31,6 +32,7 @@ class Undo {
   void add(std::string what, Step step) { steps_.push_front({std::move(what), std::move(step)}); }
   /// All is well: nothing is to be undone any more.
   void dismiss() { steps_.clear(); }
+  std::vector<std::string> pending() const;
   /// Prints what could not be undone, and what to do.
   awaitable<void> run(FileSystem& files, const std::string& subcommand);
 
