@@ -5,8 +5,10 @@
 #include <tuple>
 #include <utility>
 
+#include "proto/snapshots/catalog.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/tree.h"
+#include "tools/cli/retention/roll_back.h"
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
 
@@ -49,6 +51,34 @@ TEST(InterruptedCommand, UndoesAChangeThatArrivesLate) {
   });
   network = {};
   for (const auto& violation : ring.violations()) ADD_FAILURE() << violation;
+}
+
+awaitable<void> restore_as_new(FileSystem& files, cli::Undo& undo) {
+  const auto then = co_await cli::resolve(files, "/old/.snapshots/first", cli::LastLink::follow);
+  std::ignore = co_await cli::roll_back(files, undo, then.value(), {.path = "/new", .place = {kRootIno, "new"}});
+  ADD_FAILURE() << "the restore was not cancelled";
+}
+
+TEST(InterruptedCommand, SaysThatARestoredCopyIsIncomplete) {
+  spdlog::set_level(spdlog::level::off);
+  RingWorld ring({.arc_bits = 0});
+  found_calmly(ring, 3);
+  testing::internal::CaptureStderr();
+  Visitor(ring).run([](FileSystem& files) -> awaitable<void> {
+    auto& client = dynamic_cast<RingClient&>(files.client());
+    const auto old = (co_await files.make(kRootIno, "old", kNewDirectory, {})).value().ino();
+    for (int i = 0; i < 100; ++i) EXPECT_TRUE(co_await files.make(old, std::to_string(i), kNewDirectory, {}));
+    EXPECT_TRUE(co_await take_snapshot(client, old, "first"));
+    cli::Undo undo;
+    TaskGroup work(client.runtime());
+    work.spawn("restore", restore_as_new(files, undo));
+    while (work.size() > 0 && !co_await files.lookup(kRootIno, "new")) co_await client.runtime().sleep(100us);
+    work.stop();
+    co_await work.join();
+    co_await undo.run(files, "snapshot");
+  });
+  const auto said = testing::internal::GetCapturedStderr();
+  EXPECT_TRUE(said.contains("could not complete /new: it may hold only a part")) << said;
 }
 
 }  // namespace

@@ -22,12 +22,20 @@ namespace chordfs::cli {
 namespace {
 constexpr std::size_t kCopiedAtOnce = 16;
 
+std::string options_for(const wire::Amount& quota) {
+  const auto size = quota.bytes() != 0 ? fmt::format(" --size {}", quota.bytes()) : "";
+  return "chordfs quota set" + size + (quota.files() != 0 ? fmt::format(" --files {}", quota.files()) : "");
+}
+
 class RollBack {
  public:
   RollBack(FileSystem& files, Undo& undo, RollBackPlan plan, const RollBackTarget& target)
       : files_(files), undo_(undo), plan_(std::move(plan)), target_(target) {}
 
   awaitable<Result<RolledBack>> run() {
+    if (target_.directory.ino() == 0)
+      undo_.add("complete " + printable(target_.path),
+                [place = target_.place](FileSystem& files) { return check_absent(files, place); });
     undo_.add("remove unfinished copies (.chordfs-restore-*)",
               [unfinished = unfinished_](FileSystem& files) { return remove_unfinished(files, unfinished); });
     CO_TRY_VOID(co_await lift_quotas());
@@ -68,6 +76,12 @@ class RollBack {
     co_return Result<void>();
   }
 
+  static awaitable<Result<void>> check_absent(FileSystem& files, EntryPlace place) {
+    CO_TRY(const auto there, co_await look_at(files, std::move(place)));
+    if (!there) co_return Result<void>();
+    co_return Error{Errc::exists, "it may hold only a part of the snapshot. Remove it, and run the command again"};
+  }
+
   awaitable<Result<void>> check_exclusive() const {
     co_return target_.check_exclusive ? co_await target_.check_exclusive() : Result<void>();
   }
@@ -84,7 +98,7 @@ class RollBack {
 
     for (const auto& dir : plan_.directories) {
       if (!dir.changes_quota || !dir.today.has_quota()) continue;
-      undo_.add("give " + printable(dir.path) + " its quota back",
+      undo_.add(fmt::format("give {} its quota back ({})", printable(dir.path), options_for(dir.today.quota())),
                 [attr = dir.today](FileSystem& files) { return set_quota(files.client(), attr.ino(), attr.quota()); });
       CO_TRY_VOID(co_await set_quota(files_.client(), dir.today.ino(), {}));
     }
