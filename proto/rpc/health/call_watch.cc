@@ -7,7 +7,9 @@
 namespace chordfs {
 
 namespace {
-constexpr Duration kLookAtBlockEvery = 100ms, kLookAtCallEvery = 250ms, kStalledAfter = 3s, kLostAfter = 2s;
+constexpr Duration kLookAtBlockEvery = 100ms, kLookAtCallEvery = 250ms, kStalledAfter = 3s;
+/// A starved node misses pings for seconds, and its work must not begin anew for that.
+constexpr Duration kLostAfter = 2s, kSilentPeerMax = 10s;
 /// On a full link TCP doubles its pause after each loss.
 constexpr Duration kPauseMax = 60s;
 /// The replies that keep arriving may all be those of other calls.
@@ -66,7 +68,7 @@ Duration CallWatch::look(CallState state) {
 bool CallWatch::is_lost(CallState state) {
   health_.check(to_);
   if (state != CallState::unknown && !health_.is_link_broken(to_)) alive_at_ = runtime_.now();
-  return runtime_.now() - alive_at_ >= kLostAfter;
+  return runtime_.now() - alive_at_ >= (state == CallState::unknown ? kLostAfter : kSilentPeerMax);
 }
 
 void CallWatch::note_progress(CallState state) {
