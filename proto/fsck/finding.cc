@@ -27,8 +27,8 @@ KindTraits traits_of(Finding::Kind kind) {
       "node has an intact "
       "replica, restore the file from a backup.";
   constexpr std::string_view kCopyAway =
-      "Inconsistent metadata cannot be repaired: copy the files that can still be read to a new place, and report this "
-      "output as a bug.";
+      "Inconsistent metadata cannot be repaired: copy the files that can still be read to a new place. Unless "
+      "`chordfs recover` has rolled arcs back, report this output as a bug.";
   switch (kind) {
     case no_leader:
       return {"no_leader", Severity::unknown, "has no leader, so its replicas cannot be checked", kSeeStatus};
