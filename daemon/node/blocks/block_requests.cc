@@ -202,6 +202,12 @@ awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
       co_return with_table(std::move(referral), get.arc(), get.version(), get.direct());
     }
     if (needs_other_node(part.code(), priority)) part = co_await read_anywhere(get);
+    // It may be this node that is cut off, and the client would keep asking it.
+    const bool lacks_answers = part.code() == Errc::busy || part.code() == Errc::unavailable;
+    if (lacks_answers && !get.direct() && get.to().empty() && !arcs_.leads(get.arc())) {
+      REACHED("node that finds no holder sends the reader to the leader");
+      co_return arcs_.not_owner(get.arc());
+    }
   }
   // Programs see only an I/O error, so the log says which file on which disk has failed.
   if (part.code() == Errc::corrupt || (part.code() == Errc::io_error && !get.here()))
