@@ -18,6 +18,8 @@ constexpr int kSlowFactor = 6;
 /// Among links that are all slower than this, the results differ mostly by chance.
 constexpr std::uint64_t kComparedRateMin = 4'000'000;
 constexpr Duration kStarvedLagMin = 15ms;
+constexpr std::size_t kRecentSamples = 3;
+constexpr int kLateSamplesMin = 2;
 /// A sound hard disk is faster, so it is no fault beside SSDs.
 constexpr Duration kSickSyncMin = 70ms;
 /// Other programs often share the first disk. A quick sync within this time shows that it was only their burst.
@@ -216,8 +218,12 @@ void SelfCheck::judge_links(const std::vector<Measured>& all) {
     return;
   const auto traffic = traffic_rates();
   const auto rate = std::max(best.rate, best.is_inbound ? traffic.received : traffic.sent);
-  // A process without a CPU cannot time its link.
-  const bool is_slow = all.size() >= kPeersComparedMin && is_far_below(rate, peers_rate) && lag() < kStarvedLagMin;
+  // A process without a CPU cannot time its link. The median of all samples shows a new load only after seconds.
+  int late_samples = 0;
+  for (std::size_t age = 1; age <= kRecentSamples; ++age)
+    if (samples_.at((sampled_ + kSamples - age) % kSamples).lag >= kStarvedLagMin) ++late_samples;
+  const bool is_starved = lag() >= kStarvedLagMin || late_samples >= kLateSamplesMin;
+  const bool is_slow = all.size() >= kPeersComparedMin && is_far_below(rate, peers_rate) && !is_starved;
   slow_rounds_ = is_slow ? std::min(slow_rounds_ + 1, kRoundsForSlowNode) : 0;
   found_.set_link_bytes_per_second(slow_rounds_ == kRoundsForSlowNode ? std::max<std::uint64_t>(rate, 1) : 0);
   found_.set_peers_bytes_per_second(slow_rounds_ == kRoundsForSlowNode ? peers_rate : 0);
