@@ -301,10 +301,14 @@ TEST(DiskRequests, ReachTheDisksOfARunningNode) {
   EXPECT_GT(bed.status(0).disks(1).blocks(), 0U);
 
   bed.ring.disk(0).set_state("/new", VolumeState::read_only);
-  for (int i = 0; i < 20; ++i) ASSERT_EQ(bed.upload(), Errc::ok);
+  // The node begins to empty the disk as soon as a write has failed.
+  int uploads = 0;
+  for (; uploads < 20 && !bed.status(0).disks(1).read_only(); ++uploads) ASSERT_EQ(bed.upload(), Errc::ok);
   ASSERT_TRUE(bed.status(0).disks(1).read_only());
+  ASSERT_GT(bed.status(0).disks(1).blocks(), 0U);
   for (const bool force : {false, true})
     EXPECT_EQ(bed.disk_command(0, wire::DiskRequest::FORGET, "/new", force), force ? Errc::ok : Errc::not_permitted);
+  for (; uploads < 20; ++uploads) ASSERT_EQ(bed.upload(), Errc::ok);
   bed.wait(10s);
   EXPECT_EQ(bed.status(0).disks(0).blocks(), 80U);
 }

@@ -58,7 +58,8 @@ class SickNode : public testing::Test, protected Cluster {
   void expect_no_alarm() {
     for (const auto node : order) {
       EXPECT_TRUE(faults_at(node).empty());
-      EXPECT_FALSE(status(node).work().has_slowness());
+      const auto work = status(node).work();
+      EXPECT_FALSE(work.has_slowness()) << work.slowness().ShortDebugString();
     }
   }
 
@@ -100,7 +101,12 @@ TEST_F(SickNode, ALinkThatIsCutInOneDirectionCostsNoReplica) {
 TEST_F(SickNode, ARelayThatHoldsABlockReceivesItOnce) {
   network.cut_both(ring.host(sick), ring.host(order[1]));
   use_for(12s);
-  const auto sent = [&] { return sent_by(sick) + sent_by(order[1]) + sent_by(order[2]); };
+  const auto sent = [&] {
+    const auto& counters = network.counters();
+    const auto link_tests =
+        counters.request_kinds[wire::Request::kPing].bytes + counters.reply_kinds[wire::Request::kPing].bytes;
+    return sent_by(sick) + sent_by(order[1]) + sent_by(order[2]) - link_tests;
+  };
   const auto before = sent();
   put(30);
   wait(1s);

@@ -123,6 +123,13 @@ class ShellBed : public Bed {
   /// Changes the records of every node behind its back.
   void edit_records(const std::function<void(const RecordView&, Batch&)>& edit) {
     wait(10s);
+    // I4 remembers the records at some even log indices, and would take the edit for a divergence.
+    for (; read_u64(ring.disk(0).visible()->get(keys::applied(0)).value()) % 2 == 0; wait(1s))
+      must(near, [](FileSystem& files) {
+        wire::Operation operation;
+        operation.mutable_keys()->set_event("filler");
+        return dynamic_cast<RingClient&>(files.client()).operate(0, std::move(operation));
+      });
     for (const auto node : ring.serving_nodes()) {
       Batch batch;
       edit(*ring.disk(node).visible(), batch);
