@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "daemon/arc/keys.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/wire/posix/names.h"
 #include "tests/sim/promises/bed.h"
