@@ -192,6 +192,39 @@ TEST_P(PartitionRepair, TheDirectoryCanBeMadeImmutableAfterwards) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, PartitionRepair, testing::Values(RolledBack::taker, RolledBack::home, RolledBack::both));
 
+TEST(LeftoverPartition, BringsNoNameBackAtTheNextSplit) {
+  spdlog::set_level(spdlog::level::off);
+  RingWorld ring({.arc_bits = 1, .entries_max = 8});
+  found_calmly(ring, 3);
+  Visitor(ring).run([](FileSystem& files) -> awaitable<void> {
+    constexpr int kRemoved = 20, kMade = 100;
+    auto& client = files.client();
+    const auto dir = (co_await files.make(kRootIno, "large", kNewDirectory, {}))->ino();
+    std::uint64_t from = 1;
+    while (arc_of_partition(client.arcs(), dir, from) == client.arc_of_ino(dir)) ++from;
+    wire::Transaction forgotten;
+    auto& taken = *step_in(forgotten, arc_of_partition(client.arcs(), dir, from)).mutable_take_partition();
+    taken.set_dir(dir);
+    taken.set_from(from);
+    taken.set_end(kNameHashMax);
+    for (int i = 0; i < kRemoved; ++i) {
+      auto& entry = *taken.add_entries();
+      entry.set_name("removed" + std::to_string(i));
+      entry.set_ino(dir + 1);
+      entry.set_type(wire::FILE_REGULAR);
+    }
+    EXPECT_TRUE(co_await client.transact(std::move(forgotten)));
+
+    for (int i = 0; i < kMade; ++i) {
+      EXPECT_TRUE(co_await files.make(dir, std::to_string(i), {}, {}));
+      co_await client.runtime().sleep(200ms);
+    }
+    for (int i = 0; i < kRemoved; ++i)
+      EXPECT_EQ((co_await files.lookup(dir, "removed" + std::to_string(i))).code(), Errc::not_found) << i;
+    for (int i = 0; i < kMade; ++i) EXPECT_TRUE(co_await files.lookup(dir, std::to_string(i))) << i;
+  });
+}
+
 using FailedSplit = PartitionRepair;
 
 TEST_F(FailedSplit, LeavesADirectoryThatCanBeRemoved) {
