@@ -196,10 +196,12 @@ TEST(LeftoverPartition, BringsNoNameBackAtTheNextSplit) {
   spdlog::set_level(spdlog::level::off);
   RingWorld ring({.arc_bits = 1, .entries_max = 8});
   found_calmly(ring, 3);
-  Visitor(ring).run([](FileSystem& files) -> awaitable<void> {
-    constexpr int kRemoved = 20, kMade = 100;
+  constexpr int kRemoved = 20, kMade = 100;
+  Ino dir = 0;
+  Visitor one(ring), other(ring);
+  one.run([&](FileSystem& files) -> awaitable<void> {
     auto& client = files.client();
-    const auto dir = (co_await files.make(kRootIno, "large", kNewDirectory, {}))->ino();
+    dir = (co_await files.make(kRootIno, "large", kNewDirectory, {}))->ino();
     std::uint64_t from = 1;
     while (arc_of_partition(client.arcs(), dir, from) == client.arc_of_ino(dir)) ++from;
     wire::Transaction forgotten;
@@ -214,11 +216,15 @@ TEST(LeftoverPartition, BringsNoNameBackAtTheNextSplit) {
       entry.set_type(wire::FILE_REGULAR);
     }
     EXPECT_TRUE(co_await client.transact(std::move(forgotten)));
-
-    for (int i = 0; i < kMade; ++i) {
+  });
+  // Two mounts take turns, because a delegated directory is split late.
+  for (int i = 0; i < kMade; ++i) {
+    (i % 2 == 0 ? one : other).run([&](FileSystem& files) -> awaitable<void> {
       EXPECT_TRUE(co_await files.make(dir, std::to_string(i), {}, {}));
-      co_await client.runtime().sleep(200ms);
-    }
+    });
+    ring.world().run_for(200ms);
+  }
+  Visitor(ring).run([&](FileSystem& files) -> awaitable<void> {
     for (int i = 0; i < kRemoved; ++i)
       EXPECT_EQ((co_await files.lookup(dir, "removed" + std::to_string(i))).code(), Errc::not_found) << i;
     for (int i = 0; i < kMade; ++i) EXPECT_TRUE(co_await files.lookup(dir, std::to_string(i))) << i;
