@@ -68,6 +68,8 @@ class DirectoryReader {
   awaitable<Result<PartitionList>> list_partitions(std::uint64_t dir);
   /// Returns nothing if a listed partition has the hash. A split that runs meanwhile gives a gap with a partition.
   awaitable<Result<std::optional<Gap>>> find_gap(std::uint64_t dir, const PartitionList& listed, std::uint64_t hash);
+  /// Asks the arc to which a partition that begins at `from` belongs. It need not be listed.
+  awaitable<Result<bool>> has_hash(std::uint64_t dir, std::uint64_t from, std::uint64_t hash);
 
  private:
   /// Finds a partition that begins nearer to the hash than those `found` so far, or that the names there are lost.
@@ -75,7 +77,6 @@ class DirectoryReader {
   Result<void> skip(std::uint64_t dir, const Gap& lost);
   /// Asks the partition that begins at `from`.
   awaitable<Result<wire::QueryAnswer>> ask(std::uint64_t dir, std::uint64_t from, wire::Query query);
-  awaitable<Result<bool>> has_hash(std::uint64_t dir, std::uint64_t from, std::uint64_t hash);
   /// Returns the first hash after the partition, which is known to lack the hash `lacking`.
   awaitable<Result<std::uint64_t>> find_end(std::uint64_t dir, std::uint64_t from, std::uint64_t lacking);
 

@@ -5,7 +5,10 @@
 #include <algorithm>
 #include <set>
 #include <string>
+#include <utility>
+#include <vector>
 
+#include "proto/client/directory_reader.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/snapshots/tree_view.h"
 #include "proto/wire/posix/inode_flags.h"
@@ -192,42 +195,104 @@ TEST_P(PartitionRepair, TheDirectoryCanBeMadeImmutableAfterwards) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, PartitionRepair, testing::Values(RolledBack::taker, RolledBack::home, RolledBack::both));
 
-TEST(LeftoverPartition, BringsNoNameBackAtTheNextSplit) {
-  spdlog::set_level(spdlog::level::off);
-  RingWorld ring({.arc_bits = 1, .entries_max = 8});
-  found_calmly(ring, 3);
-  constexpr int kRemoved = 20, kMade = 100;
-  Ino dir = 0;
-  Visitor one(ring), other(ring);
-  one.run([&](FileSystem& files) -> awaitable<void> {
-    auto& client = files.client();
-    dir = (co_await files.make(kRootIno, "large", kNewDirectory, {}))->ino();
-    std::uint64_t from = 1;
-    while (arc_of_partition(client.arcs(), dir, from) == client.arc_of_ino(dir)) ++from;
-    wire::Transaction forgotten;
-    auto& taken = *step_in(forgotten, arc_of_partition(client.arcs(), dir, from)).mutable_take_partition();
-    taken.set_dir(dir);
-    taken.set_from(from);
-    taken.set_end(kNameHashMax);
-    for (int i = 0; i < kRemoved; ++i) {
-      auto& entry = *taken.add_entries();
-      entry.set_name("removed" + std::to_string(i));
-      entry.set_ino(dir + 1);
-      entry.set_type(wire::FILE_REGULAR);
-    }
-    EXPECT_TRUE(co_await client.transact(std::move(forgotten)));
-  });
-  // Two mounts take turns, because a delegated directory is split late.
-  for (int i = 0; i < kMade; ++i) {
-    (i % 2 == 0 ? one : other).run([&](FileSystem& files) -> awaitable<void> {
-      EXPECT_TRUE(co_await files.make(dir, std::to_string(i), {}, {}));
+/// A directory that grows after `chordfs recover` has left two arcs with the same range of names.
+class StalePartition : public testing::Test {
+ protected:
+  static constexpr int kRemoved = 20, kMade = 100;
+
+  void SetUp() override {
+    spdlog::set_level(spdlog::level::off);
+    found_calmly(ring_, 3);
+    one_.run([this](FileSystem& files) -> awaitable<void> {
+      dir_ = (co_await files.make(kRootIno, "large", kNewDirectory, {}))->ino();
     });
-    ring.world().run_for(200ms);
   }
-  Visitor(ring).run([&](FileSystem& files) -> awaitable<void> {
-    for (int i = 0; i < kRemoved; ++i)
-      EXPECT_EQ((co_await files.lookup(dir, "removed" + std::to_string(i))).code(), Errc::not_found) << i;
-    for (int i = 0; i < kMade; ++i) EXPECT_TRUE(co_await files.lookup(dir, std::to_string(i))) << i;
+
+  std::uint64_t start_in_other_arc(Client& client, std::uint64_t from) const {
+    while (arc_of_partition(client.arcs(), dir_, from) == client.arc_of_ino(dir_)) ++from;
+    return from;
+  }
+
+  static std::vector<std::string> names_within(std::uint64_t from, std::uint64_t end, int count) {
+    std::vector<std::string> names;
+    for (int i = 0; std::ssize(names) < count; ++i)
+      if (auto name = "name" + std::to_string(i); from <= name_hash(name) && name_hash(name) <= end)
+        names.push_back(std::move(name));
+    return names;
+  }
+
+  /// Gives the other arc a partition, while the directory's own arc keeps the whole range.
+  void plant_partition(std::uint64_t from, std::uint64_t end, const std::vector<std::string>& names, bool is_listed) {
+    one_.run([&](FileSystem& files) -> awaitable<void> {
+      auto& client = files.client();
+      from = start_in_other_arc(client, from);
+      wire::Transaction transaction;
+      auto& taken = *step_in(transaction, arc_of_partition(client.arcs(), dir_, from)).mutable_take_partition();
+      taken.set_dir(dir_);
+      taken.set_from(from);
+      taken.set_end(end);
+      for (const auto& name : names) {
+        auto& entry = *taken.add_entries();
+        entry.set_name(name);
+        entry.set_ino(dir_ + 1);
+        entry.set_type(wire::FILE_REGULAR);
+      }
+      EXPECT_TRUE(co_await client.transact(std::exchange(transaction, {})));
+      if (!is_listed) co_return;
+      step_in(transaction, client.arc_of_ino(dir_)).mutable_partition_directory()->set_dir(dir_);
+      EXPECT_TRUE(co_await client.transact(std::exchange(transaction, {})));
+      auto& note = *step_in(transaction, client.arc_of_ino(dir_)).mutable_note_partition();
+      note.set_dir(dir_);
+      note.set_from(from);
+      note.set_is_new(true);
+      EXPECT_TRUE(co_await client.transact(std::move(transaction)));
+    });
+  }
+
+  /// Two mounts take turns, because a delegated directory is split late.
+  void grow(const std::vector<std::string>& names) {
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      (i % 2 == 0 ? one_ : other_).run([&](FileSystem& files) -> awaitable<void> {
+        EXPECT_TRUE(co_await files.make(dir_, names[i], {}, {}));
+      });
+      ring_.world().run_for(200ms);
+    }
+  }
+
+  void expect_no_name_returns(std::uint64_t from, std::uint64_t end) {
+    const auto removed = names_within(from + (end - from) / 2, end, kRemoved);
+    plant_partition(from, end, removed, false);
+    std::vector<std::string> made;
+    made.reserve(kMade);
+    for (int i = 0; i < kMade; ++i) made.push_back(std::to_string(i));
+    grow(made);
+    Visitor(ring_).run([&](FileSystem& files) -> awaitable<void> {
+      for (const auto& name : removed) EXPECT_EQ((co_await files.lookup(dir_, name)).code(), Errc::not_found) << name;
+      for (const auto& name : made) EXPECT_TRUE(co_await files.lookup(dir_, name)) << name;
+    });
+  }
+
+  RingWorld ring_{{.arc_bits = 1, .entries_max = 8}};
+  Visitor one_{ring_}, other_{ring_};
+  Ino dir_ = 0;
+};
+
+TEST_F(StalePartition, BringsNoNameBackIfItCoversTheRangeOfASplit) {
+  expect_no_name_returns(1, kNameHashMax);
+}
+
+TEST_F(StalePartition, BringsNoNameBackIfItLiesInsideTheRangeOfASplit) {
+  expect_no_name_returns(kNameHashMax - kNameHashMax / 64, kNameHashMax - kNameHashMax / 128);
+}
+
+TEST_F(StalePartition, IsNotSplitIntoTheRangeThatAnotherArcServes) {
+  constexpr auto kServedFrom = kNameHashMax / 4;
+  plant_partition(kServedFrom, kNameHashMax / 4 + kNameHashMax / 1024, {}, true);
+  grow(names_within(0, kServedFrom - 1, kMade));
+  Visitor(ring_).run([&](FileSystem& files) -> awaitable<void> {
+    DirectoryReader reader(files.client());
+    const auto listed = (co_await reader.list_partitions(dir_)).value();
+    EXPECT_EQ(listed.back(), start_in_other_arc(files.client(), kServedFrom));
   });
 }
 

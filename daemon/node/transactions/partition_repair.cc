@@ -1,7 +1,9 @@
 #include "daemon/node/transactions/partition_repair.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "proto/base/reached.h"
 #include "proto/client/directory_reader.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
@@ -32,6 +34,26 @@ awaitable<Result<std::optional<wire::Transaction>>> plan_partition_repair(Client
   take.set_end(gap->last);
   take.set_flags(found.inode().attr().flags() & kFlagsSticking);
   co_return transaction;
+}
+
+awaitable<Result<void>> check_split(Client& client, wire::SplitPartition split) {
+  const auto dir = split.dir();
+  DirectoryReader reader(client);
+  CO_TRY(const auto listed, co_await reader.list_partitions(dir));
+  if (std::ranges::any_of(listed, [&](std::uint64_t from) { return split.from() < from && from <= split.end(); }))
+    co_return Error{Errc::exists, "this range has been split before"};
+
+  const auto taker = arc_of_partition(client.arcs(), dir, split.at());
+  if (taker == arc_of_partition(client.arcs(), dir, split.from())) co_return Result<void>();
+  CO_TRY(const bool has_start, co_await reader.has_hash(dir, split.at(), split.at()));
+  wire::Query query;
+  query.mutable_find_partitions()->set_dir(dir);
+  CO_TRY(const auto found, co_await client.query(taker, std::move(query)));
+  const auto is_inside = [&](std::uint64_t from) { return split.at() < from && from <= split.end(); };
+  if (!has_start && std::ranges::none_of(found.notes(), is_inside, &wire::NotePartition::from))
+    co_return Result<void>();
+  REACHED("split meets a leftover partition");
+  co_return Error{Errc::exists, "the other arc has a part of this range from before chordfs recover"};
 }
 
 }  // namespace chordfs

@@ -15,4 +15,7 @@ namespace chordfs {
 awaitable<Result<std::optional<wire::Transaction>>> plan_partition_repair(Client& client, std::uint64_t dir,
                                                                           std::uint64_t hash);
 
+/// Fails if another arc has a part of the range as well. One of the two has stale entries, which a split would revive.
+awaitable<Result<void>> check_split(Client& client, wire::SplitPartition split);
+
 }  // namespace chordfs

@@ -7,7 +7,6 @@
 #include "daemon/node/shared/propose.h"
 #include "daemon/node/transactions/partition_repair.h"
 #include "proto/base/at_end.h"
-#include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/steps.h"
@@ -46,20 +45,6 @@ wire::Transaction plan(const ArcMap& arcs, const wire::Answer::Place& place, std
     note.set_from(from);
   }
   return transaction;
-}
-
-/// If `chordfs recover` has taken an earlier split back, the arc may still have its outdated entries. They would
-/// return with a new partition of the same range.
-awaitable<Result<void>> check_no_leftover(Client& client, ArcNumber arc, std::uint64_t dir, std::uint64_t hash) {
-  wire::Query query;
-  query.mutable_read_dir()->set_dir(dir);
-  query.mutable_read_dir()->set_after(cookie_of(hash) - 1);
-  query.mutable_read_dir()->set_entries_max(1);
-  const auto page = co_await client.query(arc, std::move(query));
-  if (page.code() == Errc::elsewhere) co_return Result<void>();
-  if (!page) co_return page.error();
-  REACHED("split meets a leftover partition");
-  co_return Error{Errc::exists, "the other arc has this range from before chordfs recover"};
 }
 
 }  // namespace
@@ -115,9 +100,7 @@ awaitable<Result<void>> Splitter::split_once(ArcNumber arc, wire::Answer::Place 
   auto transaction = plan(client_.arcs(), place, at);
   if (transaction.parts(0).arc() != arc)
     co_return Error{Errc::invalid, "the directory was split, and these entries are in another arc"};
-  if (const auto taker = arc_of_partition(client_.arcs(), place.dir(), at); taker != arc)
-    for (const auto hash : {at, place.end()})
-      CO_TRY_VOID(co_await check_no_leftover(client_, taker, place.dir(), hash));
+  CO_TRY_VOID(co_await check_split(client_, transaction.parts(0).steps(0).split_partition()));
   CO_TRY_VOID(accepted(co_await change_(std::move(transaction))));
   co_return Result<void>();
 }
