@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "proto/base/at_once.h"
+#include "proto/base/text/words.h"
 #include "proto/snapshots/tree_view.h"
 #include "proto/wire/posix/amount.h"
 #include "tools/cli/frame/local_file.h"
@@ -22,9 +23,10 @@ namespace chordfs::cli {
 namespace {
 constexpr std::size_t kCopiedAtOnce = 16;
 
-std::string options_for(const wire::Amount& quota) {
+std::string quota_command(std::string_view path, const wire::Amount& quota) {
   const auto size = quota.bytes() != 0 ? fmt::format(" --size {}", quota.bytes()) : "";
-  return "chordfs quota set" + size + (quota.files() != 0 ? fmt::format(" --files {}", quota.files()) : "");
+  const auto files = quota.files() != 0 ? fmt::format(" --files {}", quota.files()) : "";
+  return fmt::format("chordfs quota set {}{}{}", shell_word(path), size, files);
 }
 
 class RollBack {
@@ -98,8 +100,9 @@ class RollBack {
 
     for (const auto& dir : plan_.directories) {
       if (!dir.changes_quota || !dir.today.has_quota()) continue;
-      undo_.add(fmt::format("give {} its quota back ({})", printable(dir.path), options_for(dir.today.quota())),
-                [attr = dir.today](FileSystem& files) { return set_quota(files.client(), attr.ino(), attr.quota()); });
+      undo_.add(
+          fmt::format("give {} its quota back ({})", printable(dir.path), quota_command(dir.path, dir.today.quota())),
+          [attr = dir.today](FileSystem& files) { return set_quota(files.client(), attr.ino(), attr.quota()); });
       CO_TRY_VOID(co_await set_quota(files_.client(), dir.today.ino(), {}));
     }
     co_return Result<void>();
