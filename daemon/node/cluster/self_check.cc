@@ -90,6 +90,14 @@ Duration SelfCheck::lag() const {
   return samples[kSamples / 2].lag;
 }
 
+bool SelfCheck::is_starved() const {
+  // The median of all samples shows a new load only after seconds.
+  int late_samples = 0;
+  for (std::size_t age = 1; age <= kRecentSamples; ++age)
+    if (samples_.at((sampled_ + kSamples - age) % kSamples).lag >= kStarvedLagMin) ++late_samples;
+  return lag() >= kStarvedLagMin || late_samples >= kLateSamplesMin;
+}
+
 NetworkTraffic SelfCheck::traffic_rates() const {
   const auto& earlier = samples_.at((sampled_ + kSamples / 2) % kSamples);
   const auto now = transport_.traffic();
@@ -218,12 +226,8 @@ void SelfCheck::judge_links(const std::vector<Measured>& all) {
     return;
   const auto traffic = traffic_rates();
   const auto rate = std::max(best.rate, best.is_inbound ? traffic.received : traffic.sent);
-  // A process without a CPU cannot time its link. The median of all samples shows a new load only after seconds.
-  int late_samples = 0;
-  for (std::size_t age = 1; age <= kRecentSamples; ++age)
-    if (samples_.at((sampled_ + kSamples - age) % kSamples).lag >= kStarvedLagMin) ++late_samples;
-  const bool is_starved = lag() >= kStarvedLagMin || late_samples >= kLateSamplesMin;
-  const bool is_slow = all.size() >= kPeersComparedMin && is_far_below(rate, peers_rate) && !is_starved;
+  // A process without a CPU cannot time its link.
+  const bool is_slow = all.size() >= kPeersComparedMin && is_far_below(rate, peers_rate) && !is_starved();
   slow_rounds_ = is_slow ? std::min(slow_rounds_ + 1, kRoundsForSlowNode) : 0;
   found_.set_link_bytes_per_second(slow_rounds_ == kRoundsForSlowNode ? std::max<std::uint64_t>(rate, 1) : 0);
   found_.set_peers_bytes_per_second(slow_rounds_ == kRoundsForSlowNode ? peers_rate : 0);

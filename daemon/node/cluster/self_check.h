@@ -49,6 +49,7 @@ class SelfCheck {
 
   awaitable<void> take_samples();
   Duration lag() const;
+  bool is_starved() const;
   NetworkTraffic traffic_rates() const;
   awaitable<void> run();
   std::vector<Endpoint> next_peers();
