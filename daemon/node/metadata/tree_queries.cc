@@ -154,8 +154,7 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
                                                                   Arcs::Confirmed confirmed) {
   if (query.flush() != 0) {
     if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
-    CO_TRY(const auto flushed,
-           co_await flushes_.wait(query.flush(), leases_.mounts_known_from(arc), {.silence = 0s}, within / 2));
+    CO_TRY(const auto flushed, co_await flushes_.wait(query.flush(), leases_.mounts_known_from(arc), {}, within / 2));
     if (flushed >= Recalled::overdue) co_return Error{Errc::not_supported, "a mount has not written back its changes"};
   }
   switch (query.kind_case()) {

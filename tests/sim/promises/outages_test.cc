@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "proto/snapshots/catalog.h"
+#include "proto/snapshots/tree_diff.h"
 #include "tests/sim/promises/bed.h"
 
 namespace chordfs {
@@ -154,6 +155,39 @@ TEST_F(CutOff, ALookupByNumberDoesNotShowDirtyDataThatHasLost) {
   run(near, [&](FileSystem& files) { return rewrite(files, file, "3333"); });
   network().heal();
   EXPECT_EQ(lookup(far, file, ".").value().size(), 4U);
+}
+
+/// The dirty data of `far` can reach the leader only through a relay, which takes longer to find than its lease lasts.
+class BrokenLink : public BedTest {
+ protected:
+  void write_and_cut() {
+    set_dirsync();
+    const auto handle = open_for_caching(file);
+    before_ = snapshot("before");
+    ASSERT_EQ(pwrite(far, handle, "2222"), Errc::ok);
+    network().cut_both(far.host(), *ring.leader_of(0));
+  }
+  std::uint64_t snapshot(const std::string& name) {
+    return call(near, [&](FileSystem& files) { return take_snapshot(ring_client_of(files), dir, name); }).value().cut();
+  }
+  std::uint64_t before() const { return before_; }
+
+ private:
+  std::uint64_t before_ = 0;
+};
+
+TEST_F(BrokenLink, KeepsNoDirtyDataOutOfASnapshot) {
+  write_and_cut();
+  snapshot("after");
+  const auto top = lookup(near, lookup(near, dir, ".snapshots").value().ino(), "after").value().ino();
+  EXPECT_EQ(lookup(near, top, "file").value().size(), 4U);
+}
+
+TEST_F(BrokenLink, HidesNoDirtyDataFromADiff) {
+  write_and_cut();
+  const auto found =
+      call(near, [&](FileSystem& files) { return diff_trees(files.client(), {.dir = dir, .older = before()}); });
+  EXPECT_EQ(std::ranges::count(found.value(), "file", &Difference::path), 1);
 }
 
 TEST(StalledFlush, HoldsUpOtherMountsAndSnapshotsFor10S) {
