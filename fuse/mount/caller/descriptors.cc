@@ -5,9 +5,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
+#include <cstddef>
+#include <cstring>
 #include <filesystem>
 #include <system_error>
-#include <tuple>
 
 #include "fuse/mount/caller/system_call.h"
 #include "proto/base/at_end.h"
@@ -16,6 +18,9 @@
 namespace chordfs::mount {
 
 namespace {
+/// FILEID_INO64_GEN of linux/exportfs.h, which fuse_encode_fh() writes.
+constexpr int kFuseHandleType = 0x81;
+
 /// Makes no request. Returns nothing for a file on another device.
 std::optional<struct statx> cached_status(int base, const std::string& path, int flags, const std::string& device) {
   struct statx found{};
@@ -39,8 +44,17 @@ std::optional<std::uint64_t> size_at(int base, const std::string& path, const Fi
 int open_mount_point(const std::string& device) {
   for (const auto& mount : read_mount_table())
     if (mount.device == device && cached_status(AT_FDCWD, mount.point, AT_NO_AUTOMOUNT, device))
-      if (const int top = open(mount.point.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC); top >= 0) return top;
+      if (const int top = open(mount.point.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); top >= 0) return top;
   return -1;
+}
+
+int open_by_handle(int top, const FileHandle& handle) {
+  const std::array words{static_cast<std::uint32_t>(handle.node >> 32U), static_cast<std::uint32_t>(handle.node),
+                         static_cast<std::uint32_t>(handle.generation)};
+  alignas(file_handle) std::array<std::byte, sizeof(file_handle) + sizeof(words)> buffer{};
+  auto* encoded = new (buffer.data()) file_handle{.handle_bytes = sizeof(words), .handle_type = kFuseHandleType};
+  std::memcpy(&buffer[sizeof(file_handle)], words.data(), sizeof(words));
+  return open_by_handle_at(top, encoded, O_PATH | O_CLOEXEC);
 }
 }  // namespace
 
@@ -60,17 +74,14 @@ std::optional<std::uint64_t> kernel_size(const std::string& path, const FileId& 
   return size_at(AT_FDCWD, path, file, freshness);
 }
 
-std::optional<std::uint64_t> kernel_size_by_alias(const std::string& alias, const FileId& file, Freshness freshness) {
+std::optional<std::uint64_t> kernel_size(const FileHandle& handle, const FileId& file, Freshness freshness) {
   const int top = open_mount_point(file.device);
   if (top < 0) return std::nullopt;
-  const AtEnd closing([top] { close(top); });
-  const int opened = openat(top, alias.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC);
+  const int opened = open_by_handle(top, handle);
+  close(top);
   if (opened < 0) return std::nullopt;
-  const auto size = size_at(opened, "", file, freshness);
-  close(opened);
-  // This second lookup fails, so the kernel drops the dentry, which would keep an unlinked file in use.
-  std::ignore = cached_status(top, alias, AT_SYMLINK_NOFOLLOW, file.device);
-  return size;
+  const AtEnd closing([opened] { close(opened); });
+  return size_at(opened, "", file, freshness);
 }
 
 }  // namespace chordfs::mount

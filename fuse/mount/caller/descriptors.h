@@ -1,6 +1,6 @@
 #pragma once
 // The mount reaches an inode in its own kernel through a descriptor of the calling thread, /proc/TID/fd/N, or else by
-// an alias (kernel/inode_aliases.h). These functions are not for the event loop: they may wait for this mount.
+// its file handle. These functions are not for the event loop: they may wait for this mount.
 
 #include <sys/types.h>
 
@@ -15,6 +15,11 @@ struct FileId {
   std::uint64_t ino = 0;
 };
 
+/// The kernel knows a file of a FUSE mount under these numbers.
+struct FileHandle {
+  std::uint64_t node = 0, generation = 0;
+};
+
 /// With `revalidated` the kernel asks for the attributes first. It waits for the reply, and then for locked pages.
 enum class Freshness : std::uint8_t { cached, revalidated };
 
@@ -22,7 +27,7 @@ enum class Freshness : std::uint8_t { cached, revalidated };
 std::string find_descriptor(pid_t thread, const FileId& file);
 /// Returns the size in the kernel's inode, or nothing unless `path` leads to this file.
 std::optional<std::uint64_t> kernel_size(const std::string& path, const FileId& file, Freshness freshness);
-/// Does the same below a mount point in this namespace. The lookup of the alias gives the kernel new attributes.
-std::optional<std::uint64_t> kernel_size_by_alias(const std::string& alias, const FileId& file, Freshness freshness);
+/// Does the same by open_by_handle_at(2), which needs CAP_DAC_READ_SEARCH and a mount point in this namespace.
+std::optional<std::uint64_t> kernel_size(const FileHandle& handle, const FileId& file, Freshness freshness);
 
 }  // namespace chordfs::mount

@@ -88,6 +88,11 @@ bool sees_all_processes() {
   return own.first_namespace && has(own, CAP_SYS_PTRACE) && namespace_at("/proc/self/ns/pid") == kFirstPidNamespace;
 }
 
+bool may_open_by_handle() {
+  const auto own = rights_of(gettid(), geteuid());
+  return own.first_namespace && has(own, CAP_DAC_READ_SEARCH);
+}
+
 Rights rights_of(pid_t thread, std::uint32_t uid) {
   Rights rights{.uid = uid, .uid_map = {}, .gid_map = {}};
   // 0: the kernel has no name for it that we would understand.

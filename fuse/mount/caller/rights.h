@@ -44,6 +44,8 @@ inline std::uint32_t uid_of(pid_t thread, std::uint32_t sent) {
 }
 /// Returns true if /proc shows this process the credentials of every other one.
 bool sees_all_processes();
+/// Returns true if this process may call open_by_handle_at(2).
+bool may_open_by_handle();
 
 /// A file of /proc; empty if it cannot be read.
 std::string text_of(const std::string& path);

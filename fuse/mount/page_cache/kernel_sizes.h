@@ -8,7 +8,7 @@
 //   so: the fetch would wait for the read's page, and zero its tail when the program's next write may be using it.
 //
 // Owner: Operations. Thread: the Runtime's.
-// Limits: to lower a size, /proc must show the caller's descriptor, or the mount must be able to enter its mount point.
+// Limits: to lower a size, /proc must show the caller's descriptor, or the mount needs CAP_DAC_READ_SEARCH.
 
 #include <sys/types.h>
 
@@ -17,11 +17,9 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "fuse/fs/filesystem.h"
 #include "fuse/mount/caller/descriptors.h"
-#include "fuse/mount/kernel/inode_aliases.h"
 #include "fuse/mount/page_cache/direct_reads.h"
 #include "fuse/mount/page_cache/invalidator.h"
 
@@ -34,8 +32,7 @@ class KernelSizes {
       : files_(files), invalidator_(invalidator), direct_reads_(direct_reads), is_restarted_(is_restarted) {}
 
   /// `device` is the mount's "MAJOR:MINOR".
-  void start(std::string device) { device_ = std::move(device); }
-  InodeAliases& aliases() { return aliases_; }
+  void start(std::string device);
   /// Raises the kernel's size of a file that other mounts are changing to the one that this mount knows.
   awaitable<void> raise(Ino ino, bool were_pages_dropped);
   /// Raises or lowers the size for a thread that is about to get a lock. Its call must keep no page locked.
@@ -56,11 +53,16 @@ class KernelSizes {
     std::uint64_t size = 0;
     std::array<std::uint32_t, 3> permissions{};
   };
+  /// The last attempt to lower a file's size.
+  struct Check {
+    std::uint64_t generation = 0;
+    std::optional<pid_t> failed_for = {};  ///< /proc shows no descriptor of this thread. Another may have one.
+  };
   static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
 
-  bool needs_check(Ino ino, const FileSystem::OpenState& file);
-  /// Has the probe find the kernel's size, by an alias if no descriptor leads to the file.
-  awaitable<void> fetch(Ino ino, std::shared_ptr<Probe> probe, Freshness freshness);
+  bool needs_check(Ino ino, const FileSystem::OpenState& file, pid_t thread);
+  /// Has the probe find the kernel's size, by a file handle if no descriptor leads to the file.
+  awaitable<Result<void>> fetch(Ino ino, std::shared_ptr<Probe> probe, Freshness freshness);
   void warn_of_unreachable(Ino ino);
   awaitable<void> lower(Ino ino, pid_t thread);
 
@@ -69,12 +71,11 @@ class KernelSizes {
   DirectReads& direct_reads_;
   const bool is_restarted_;
   std::string device_;
-  InodeAliases aliases_{files_.client().runtime()};
-  bool has_warned_ = false;
+  bool may_open_by_handle_ = false, has_warned_ = false;
   Semaphore fetches_{kFetchesMax};
   Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.
   Lru<Ino, Summary> replied_{kFilesMax};
-  Lru<Ino, std::uint64_t> checks_{kFilesMax};  ///< The kernel's size was not too large in these generations.
+  Lru<Ino, Check> checks_{kFilesMax};
 };
 
 }  // namespace chordfs::mount

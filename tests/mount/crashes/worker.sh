@@ -88,6 +88,6 @@ in_container nodirsync sh '"$@" -o nodirsync; exit' directory_changes_are_cached
 in_container below_systemd ./systemd '"$@"; exit' directory_changes_are_cached
 in_container alone sh 'exec "$@"' directory_changes_are_cached
 step "write-back is on, except in a container whose end would kill the mount"
-in_container outsider sh 'exec setpriv --bounding-set -dac_read_search "$@"' a_lock_finds_a_truncation
-step "a lock corrects the kernel's size for a program that /proc does not show, with the capabilities of a container"
+in_container outsider sh 'exec "$@"' a_lock_finds_a_truncation
+step "a lock corrects the kernel's size for a program that /proc does not show"
 finish
