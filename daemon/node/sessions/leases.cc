@@ -385,9 +385,8 @@ void Leases::expire() {
   shared_.expire(runtime_.now());
   expire_waits();
   std::erase_if(holders_, [this](auto& one) {
-    if (runs(*one.second) || is_flushing(one.second->session)) return false;
-    // Until kSessionTtl after its last renewal the mount may still say which files it has opened under its leases.
-    if (!one.second->inos.empty() && runtime_.now() < one.second->renewed + kSessionTtl) return false;
+    // The mount may still say which files it has opened under its leases, or have dirty data that a snapshot needs.
+    if (runtime_.now() < one.second->renewed + kSessionTtl || is_flushing(one.second->session)) return false;
     while (!one.second->inos.empty()) let_go(one.first, *one.second, one.second->inos.begin()->first);
     by_session_.erase({one.second->session, one.first});
     return true;

@@ -13,6 +13,7 @@ class CutSteps : public testing::Test, public ShellBed {
     set_dirsync();
   }
 
+  Endpoint address_of(std::size_t member) { return ring.endpoints().at(ring.holders(0).at(member)); }
   Errc step(Cut::Step which, std::uint64_t number, std::size_t member = 0) {
     Request request;
     auto& cut = *request.header.mutable_cut();
@@ -20,7 +21,7 @@ class CutSteps : public testing::Test, public ShellBed {
     cut.set_number(number);
     cut.add_arcs(0);
     cut.set_milliseconds(1000);
-    const auto node = ring.endpoints().at(ring.holders(0).at(member));
+    const auto node = address_of(member);
     return answered(call(near, [&](FileSystem& files) { return ring_client_of(files).call(node, request, 5s); }))
         .code();
   }
@@ -55,6 +56,16 @@ TEST_F(CutSteps, WaitForASlowCommitWhileTheGateIsClosed) {
   wait(2s);
   for (const auto node : ring.serving_nodes()) ring.disk(node).options().latency.sync = 900ms;
   for (const auto which : {Cut::QUIET, Cut::CUT, Cut::RELEASE}) EXPECT_EQ(step(which, 1), Errc::ok) << which;
+}
+
+TEST_F(CutSteps, WaitOnceForAMountThatHasJustFallenSilentAndHasNoInodeLeased) {
+  Request request;
+  request.header.mutable_renew_leases()->set_session(1);
+  request.header.mutable_renew_leases()->add_arcs(0);
+  ASSERT_TRUE(call(near, [&](FileSystem& files) { return ring_client_of(files).call(address_of(0), request, 1s); }));
+  wait(2s);
+  EXPECT_GE(time_of([this] { EXPECT_EQ(step(Cut::FLUSH, 1), Errc::ok); }), 2s);
+  EXPECT_LT(time_of([this] { EXPECT_EQ(step(Cut::FLUSH, 2), Errc::ok); }), 500ms);
 }
 
 TEST_F(CutSteps, AreRefusedByAFollower) {
