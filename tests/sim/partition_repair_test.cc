@@ -201,11 +201,15 @@ class StalePartition : public testing::Test {
   static constexpr int kRemoved = 20, kMade = 100;
 
   void SetUp() override {
-    spdlog::set_level(spdlog::level::off);
-    found_calmly(ring_, 3);
     one_.run([this](FileSystem& files) -> awaitable<void> {
       dir_ = (co_await files.make(kRootIno, "large", kNewDirectory, {}))->ino();
     });
+  }
+
+  static RingWorld& founded(RingWorld& ring) {
+    spdlog::set_level(spdlog::level::off);
+    found_calmly(ring, 3);
+    return ring;
   }
 
   std::uint64_t start_in_other_arc(Client& client, std::uint64_t from) const {
@@ -273,7 +277,7 @@ class StalePartition : public testing::Test {
   }
 
   RingWorld ring_{{.arc_bits = 1, .entries_max = 8}};
-  Visitor one_{ring_}, other_{ring_};
+  Visitor one_{founded(ring_)}, other_{ring_};
   Ino dir_ = 0;
 };
 
