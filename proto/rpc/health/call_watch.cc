@@ -47,7 +47,9 @@ Duration CallWatch::look(CallState state) {
   }
   note_progress(state);
   if (has_better_way()) return 0s;
-  if (timeout_ >= kLongCallMin && is_lost(state)) return 0s;
+  const bool is_long = timeout_ >= kLongCallMin;
+  if (is_long) health_.check(to_);
+  if ((is_long || has_other_holders_) && is_lost(state)) return 0s;
   if (now - moved_at_ >= timeout_ && now < until_ && !is_ping_) {
     // Only a node that answers pings may use up a long pause.
     health_.check(to_);
@@ -66,7 +68,6 @@ Duration CallWatch::look(CallState state) {
 }
 
 bool CallWatch::is_lost(CallState state) {
-  health_.check(to_);
   if (state != CallState::unknown && !health_.is_link_broken(to_)) alive_at_ = runtime_.now();
   return runtime_.now() - alive_at_ >= (state == CallState::unknown ? kLostAfter : kSilentPeerMax);
 }

@@ -83,6 +83,16 @@ TEST_F(SickNode, AClientReachesItsLeaderThroughWhicheverNodeIsLeft) {
   EXPECT_FALSE(user.health().relay_for(at(sick)));
 }
 
+TEST_F(SickNode, ALostRequestToAHolderDoesNotWaitForItsTimeoutWhilePingsAreAnswered) {
+  network.cut_both(console, ring.host(sick));
+  world.after(100ms, [this] { network.heal(); });
+  Request request;
+  request.header.mutable_put_block()->set_direct(true);
+  const auto began = world.now();
+  EXPECT_EQ(world.run(user.call(at(sick), request, 5s)).code(), Errc::timed_out);
+  EXPECT_LT(world.now() - began, 2500ms);
+}
+
 TEST_F(SickNode, ALinkThatIsCutInOneDirectionCostsNoReplica) {
   for (const auto& [from, to] : {std::pair(sick, order[1]), std::pair(order[1], sick)}) {
     network.cut(ring.host(from), ring.host(to));
