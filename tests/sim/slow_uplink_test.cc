@@ -115,6 +115,33 @@ TEST_P(SlowUplink, AFreeRangeIsLockedAfterTheHandOver) {
   EXPECT_GT(waited(), kFlushAbandonedAfter);
 }
 
+TEST_P(SlowUplink, TheHandOverWaitsForAMappedPageBehindAnotherFile) {
+  fs::kUploadWindowMin = 2 * kBlock;
+  far_->unmount();
+  far_.emplace(ring_);
+  open_file();
+  Handle other = 0;
+  far_->run([&](FileSystem& files) -> awaitable<void> {
+    EXPECT_TRUE(co_await try_lock(files, far_handle_, 0));
+    wire::FileLock unlock;
+    unlock.set_owner(1);
+    EXPECT_TRUE(co_await files.lock(far_handle_, unlock, nullptr));
+    other = (co_await files.create(kRootIno, "other", {}, {}))->handle;
+  });
+  network().limit_uplink(far_->host(), kRate);
+  far_->begin([&](FileSystem& files) -> awaitable<void> {
+    EXPECT_TRUE(co_await files.write(other, 0, Bytes::take(std::string(kSize, 'x'))));
+  });
+  ring_.world().run_for(100ms);
+  far_->begin([&](FileSystem& files) -> awaitable<void> {
+    EXPECT_TRUE(co_await files.write(far_handle_, 0, Bytes::copy("page"), 0, Source::mapping));
+  });
+  written_ = ring_.world().now();
+  near_->run([&](FileSystem& files) -> awaitable<void> { EXPECT_TRUE(co_await try_lock(files, near_handle_, 0)); });
+  EXPECT_GT(waited(), kFlushStallMax);
+  EXPECT_EQ(size_seen_nearby(), 4U);
+}
+
 TEST_P(SlowUplink, ASnapshotHasTheDirtyData) {
   open_file();
   write_behind();

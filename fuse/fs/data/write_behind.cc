@@ -54,6 +54,12 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
   if (source != Source::mapping) CO_TRY_VOID(take_error(*file));
   std::uint64_t first = 0;
   if (!bytes.empty()) {
+    // The hand-over of locks waits for mapped pages, so these count as queued behind the blocks of other files.
+    const bool is_queued = source == Source::mapping && full(*file->inode);
+    if (is_queued) file->inode->progress.upload_begins(core_.runtime().now());
+    const AtEnd dequeue([&] {
+      if (is_queued) file->inode->progress.upload_ends();
+    });
     CO_TRY_VOID(co_await wait_for_room(*file->inode, source));
     CO_TRY_VOID(co_await commit_earlier_calls(file->inode, source));
     CO_TRY_VOID(co_await make_uniform(file->inode, false));
