@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "proto/base/at_once.h"
-#include "proto/base/text/words.h"
 #include "proto/snapshots/tree_view.h"
 #include "proto/wire/posix/amount.h"
 #include "tools/cli/frame/local_file.h"
@@ -23,10 +22,10 @@ namespace chordfs::cli {
 namespace {
 constexpr std::size_t kCopiedAtOnce = 16;
 
-std::string quota_command(std::string_view path, const wire::Amount& quota) {
+/// This is no whole command, because a path of the ring may mean another place on the command line.
+std::string options_for(const wire::Amount& quota) {
   const auto size = quota.bytes() != 0 ? fmt::format(" --size {}", quota.bytes()) : "";
-  const auto files = quota.files() != 0 ? fmt::format(" --files {}", quota.files()) : "";
-  return fmt::format("chordfs quota set {}{}{}", shell_word(path), size, files);
+  return "chordfs quota set with" + size + (quota.files() != 0 ? fmt::format(" --files {}", quota.files()) : "");
 }
 
 class RollBack {
@@ -100,9 +99,8 @@ class RollBack {
 
     for (const auto& dir : plan_.directories) {
       if (!dir.changes_quota || !dir.today.has_quota()) continue;
-      undo_.add(
-          fmt::format("give {} its quota back ({})", printable(dir.path), quota_command(dir.path, dir.today.quota())),
-          [attr = dir.today](FileSystem& files) { return set_quota(files.client(), attr.ino(), attr.quota()); });
+      undo_.add(fmt::format("give {} its quota back ({})", printable(dir.path), options_for(dir.today.quota())),
+                [attr = dir.today](FileSystem& files) { return set_quota(files.client(), attr.ino(), attr.quota()); });
       CO_TRY_VOID(co_await set_quota(files_.client(), dir.today.ino(), {}));
     }
     co_return Result<void>();
