@@ -199,10 +199,11 @@ void Coherence::update_flushing() {
   }
   if (core_.dirty.bytes() == 0) return;
   for (const auto& [ino, inode] : core_.inodes.all()) {
-    if ((inode->writing.unsent().empty() && !inode->locks.kept()) || !writes_.makes_progress(*inode, now)) continue;
+    const bool hands_over = locks_.is_handing_over(ino);
+    if ((inode->writing.unsent().empty() && !hands_over) || !writes_.makes_progress(*inode, now)) continue;
     const bool has_lapsed = inode->writing.unsent().owes() && !core_.writers.may_write_behind(*inode);
     if (has_lapsed) flushing_.insert({RecallKind::all_dirty});
-    if (has_lapsed || inode->writer.is_recalled()) flushing_.insert({RecallKind::writes, ino});
+    if (has_lapsed || hands_over || inode->writer.is_recalled()) flushing_.insert({RecallKind::writes, ino});
   }
 }
 

@@ -51,6 +51,22 @@ class SlowUplink : public TwoMounts {
     });
     return size;
   }
+  void lock_nearby() {
+    near_->run([&](FileSystem& files) -> awaitable<void> { EXPECT_TRUE(co_await try_lock(files, near_handle_, 0)); });
+  }
+  void shrink_window() {
+    fs::kUploadWindowMin = 2 * kBlock;
+    far_->unmount();
+    far_.emplace(ring_);
+  }
+  /// The replies to renewals come too late, so `far_` hears of no recall.
+  void delay_replies() {
+    network().options().latency = [&](const SimHost&, const SimHost& to) {
+      return &to == &far_->host() ? kLeaseFor : Duration();
+    };
+  }
+  /// `far_` keeps a released lock, and a mapped page of that file waits behind the writes to another one.
+  void queue_mapped_page(std::size_t write_bytes);
   void read_closed_file(Duration lookup_takes);
   Duration waited() { return ring_.world().now() - written_; }
 
@@ -97,9 +113,7 @@ TEST_P(SlowUplink, UploadsThatAreRepeatedInVainAreGivenUp) {
 TEST_P(SlowUplink, AMountWhoseRepliesComeTooLateIsWaitedFor) {
   open_file();
   write_behind();
-  network().options().latency = [&](const SimHost&, const SimHost& to) {
-    return &to == &far_->host() ? kLeaseFor : Duration();
-  };
+  delay_replies();
   EXPECT_EQ(size_seen_nearby(), kSize);
   network().options().latency = {};
 }
@@ -115,10 +129,8 @@ TEST_P(SlowUplink, AFreeRangeIsLockedAfterTheHandOver) {
   EXPECT_GT(waited(), kFlushAbandonedAfter);
 }
 
-TEST_P(SlowUplink, TheHandOverWaitsForAMappedPageBehindAnotherFile) {
-  fs::kUploadWindowMin = 2 * kBlock;
-  far_->unmount();
-  far_.emplace(ring_);
+void SlowUplink::queue_mapped_page(std::size_t write_bytes) {
+  shrink_window();
   open_file();
   Handle other = 0;
   far_->run([&](FileSystem& files) -> awaitable<void> {
@@ -127,19 +139,41 @@ TEST_P(SlowUplink, TheHandOverWaitsForAMappedPageBehindAnotherFile) {
     unlock.set_owner(1);
     EXPECT_TRUE(co_await files.lock(far_handle_, unlock, nullptr));
     other = (co_await files.create(kRootIno, "other", {}, {}))->handle;
+    for (int i = 0; i < 5; ++i) EXPECT_TRUE(co_await files.write(other, 0, Bytes::copy("x")));
   });
   network().limit_uplink(far_->host(), kRate);
-  far_->begin([&](FileSystem& files) -> awaitable<void> {
-    EXPECT_TRUE(co_await files.write(other, 0, Bytes::take(std::string(kSize, 'x'))));
+  far_->begin([other, write_bytes](FileSystem& files) -> awaitable<void> {
+    for (std::size_t at = 0; at < kSize; at += write_bytes)
+      EXPECT_TRUE(co_await files.write(other, at, Bytes::take(std::string(write_bytes, 'x'))));
   });
   ring_.world().run_for(100ms);
-  far_->begin([&](FileSystem& files) -> awaitable<void> {
+  far_->begin([this](FileSystem& files) -> awaitable<void> {
     EXPECT_TRUE(co_await files.write(far_handle_, 0, Bytes::copy("page"), 0, Source::mapping));
   });
   written_ = ring_.world().now();
-  near_->run([&](FileSystem& files) -> awaitable<void> { EXPECT_TRUE(co_await try_lock(files, near_handle_, 0)); });
+}
+
+TEST_P(SlowUplink, TheHandOverWaitsForAMappedPageBehindAnotherFile) {
+  queue_mapped_page(kSize);
+  lock_nearby();
   EXPECT_GT(waited(), kFlushStallMax);
   EXPECT_EQ(size_seen_nearby(), 4U);
+}
+
+TEST_P(SlowUplink, TheHandOverIsWaitedForIfItsRecallComesTooLate) {
+  queue_mapped_page(kSize);
+  delay_replies();
+  lock_nearby();
+  EXPECT_EQ(size_seen_nearby(), 4U);
+  network().options().latency = {};
+}
+
+TEST_P(SlowUplink, LaterWritesDoNotOvertakeAMappedPage) {
+  queue_mapped_page(4 * kBlock);
+  lock_nearby();
+  EXPECT_LT(waited(), kFlushStallMax);
+  EXPECT_EQ(size_seen_nearby(), 4U);
+  ring_.world().run_for(30s);
 }
 
 TEST_P(SlowUplink, ASnapshotHasTheDirtyData) {
@@ -199,9 +233,7 @@ void SlowUplink::read_closed_file(Duration lookup_takes) {
     };
     EXPECT_TRUE(co_await write_and_close(files, file->handle, std::string(kFile, 'x')));
   });
-  network().options().latency = [&](const SimHost&, const SimHost& to) {
-    return &to == &far_->host() ? kLeaseFor : Duration();
-  };
+  delay_replies();
   EXPECT_EQ(size_seen_nearby(), kFile);
   network().options().latency = {};
 }
@@ -215,9 +247,7 @@ TEST_P(SlowUplink, AReaderWaitsForTheBlocksWhileTheirHoldersAreLookedUp) {
 }
 
 TEST_P(SlowUplink, DirtyDataIsBoundedByTheRate) {
-  fs::kUploadWindowMin = 2 * kBlock;
-  far_->unmount();
-  far_.emplace(ring_);
+  shrink_window();
   open_file();
   write_behind();
   EXPECT_EQ(size_seen_nearby(), kSize);

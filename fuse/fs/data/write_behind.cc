@@ -54,12 +54,6 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
   if (source != Source::mapping) CO_TRY_VOID(take_error(*file));
   std::uint64_t first = 0;
   if (!bytes.empty()) {
-    // The hand-over of locks waits for mapped pages, so these count as queued behind the blocks of other files.
-    const bool is_queued = source == Source::mapping && full(*file->inode);
-    if (is_queued) file->inode->progress.upload_begins(core_.runtime().now());
-    const AtEnd dequeue([&] {
-      if (is_queued) file->inode->progress.upload_ends();
-    });
     CO_TRY_VOID(co_await wait_for_room(*file->inode, source));
     CO_TRY_VOID(co_await commit_earlier_calls(file->inode, source));
     CO_TRY_VOID(co_await make_uniform(file->inode, false));
@@ -127,7 +121,9 @@ bool WriteBehind::try_write(const OpenFile& file, std::uint64_t offset, const By
   const bool is_plain = !core_.outcomes.has(call) && !(inode.attr.flags() & kFlagImmutable) &&
                         inode.failures.since(file.reported) == nullptr && !bytes.empty() &&
                         bytes.size() <= kWriteBlockBytes && check_end(offset, bytes);
-  if (!is_plain || !may_keep(inode, Source::call) || full(inode) || inode.appending.is_on() != appends) return false;
+  if (!is_plain || !may_keep(inode, Source::call) || full(inode) || !waiting_pages_.empty() ||
+      inode.appending.is_on() != appends)
+    return false;
   if (!appends)
     take(file.inode, offset, bytes, call);
   else if (!take_append(file, offset, bytes, 0, call))
@@ -235,9 +231,21 @@ bool WriteBehind::needs_commit(const InodeState& inode, Time now) const {
 }
 
 awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode, Source source) {
+  if (!full(inode) && waiting_pages_.empty()) co_return Result<void>();
   auto least = core_.dirty.bytes();
   auto since = core_.runtime().now();
-  while (full(inode)) {
+  const auto page = source == Source::mapping ? waiting_pages_.emplace(since, inode.ino) : waiting_pages_.end();
+  const AtEnd dequeue([&] {
+    if (page == waiting_pages_.end()) return;
+    waiting_pages_.erase(page);
+    core_.dirty.changed().notify_all();
+  });
+  // Other hosts' locks wait for mapped pages, so a later write must not take the room that these wait for.
+  const auto is_behind_page = [&, came = since] {
+    return source != Source::mapping && !waiting_pages_.empty() && waiting_pages_.begin()->first <= came &&
+           !inode.appending.expects_rest(core_.runtime().now());
+  };
+  while (full(inode) || is_behind_page()) {
     const auto now = core_.runtime().now();
     const bool has_reserve =
         !window_.is_full() && std::max(core_.dirty.bytes(), core_.dirty.handoff_bytes()) < core_.sizes.dirty_bytes;
@@ -257,6 +265,12 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode, Sour
     since = core_.runtime().now();
   }
   co_return Result<void>();
+}
+
+bool WriteBehind::makes_progress(const InodeState& inode, Time now) const {
+  return inode.progress.is_advancing(progress_at_, now) || inode.appending.expects_rest(now) ||
+         (now < progress_at_ + kUploadStallMax &&
+          std::ranges::count(std::views::values(waiting_pages_), inode.ino) > 0);
 }
 
 memo::Head WriteBehind::head_of(const InodeState& inode, std::int64_t at) const {

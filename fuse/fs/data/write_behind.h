@@ -10,6 +10,7 @@
 // less on a slow link (UploadWindow); kBlocksInFlight blocks on their way.
 
 #include <functional>
+#include <map>
 #include <memory>
 
 #include "fuse/fs/core/core.h"
@@ -88,9 +89,7 @@ class WriteBehind {
   void drop_unnamed(std::shared_ptr<Upload::Blocks> blocks);
   /// `call` hears of each commit after which this mount has the write delegation of a file that others want.
   void on_contended(std::function<void(std::shared_ptr<InodeState>)> call) { on_contended_ = std::move(call); }
-  bool makes_progress(const InodeState& inode, Time now) const {
-    return inode.progress.is_advancing(progress_at_, now) || inode.appending.expects_rest(now);
-  }
+  bool makes_progress(const InodeState& inode, Time now) const;
   /// The journal last waited for blocks on a slow link then.
   Time pending_moved_at() const { return pending_moved_at_; }
   Compactor& compactor() { return compactor_; }
@@ -184,6 +183,7 @@ class WriteBehind {
   std::function<void(std::shared_ptr<InodeState>)> on_contended_;
   Semaphore places_{kBlocksInFlight};
   UploadWindow window_;
+  std::multimap<Time, Ino> waiting_pages_;  ///< Writes from mappings that wait for room, by their arrival.
   std::uint64_t slow_upload_waits_ = 0;
   Time slow_since_ = Time::max();  ///< Uploads have been slow since then, and no block was stored.
   Time moving_at_ = Time::min(), pending_moved_at_ = Time::min();

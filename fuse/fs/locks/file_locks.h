@@ -55,6 +55,8 @@ class FileLocks {
   /// Hands over kept locks without a lease, which no other mount could recall, and idle shared delegations. Keeps the
   /// leases in use by which leaders ask for releases. Call now and then.
   void look_after_kept();
+  /// Returns true from a recall, or the end of the lease, until the arc has the file's kept locks.
+  bool is_handing_over(Ino ino) const;
 
  private:
   class Asking;

@@ -152,6 +152,10 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
   co_return Result<void>();
 }
 
+bool FileLocks::is_handing_over(Ino ino) const {
+  return giving_up_.contains({ino, kKeeper});
+}
+
 awaitable<void> FileLocks::hand_over_until_done(std::shared_ptr<InodeState> inode) {
   while (!co_await hand_over(inode) && !core_.tasks.stopping()) co_await core_.runtime().sleep(kHandOverAgainAfter);
   handing_over_.erase(inode->ino);
