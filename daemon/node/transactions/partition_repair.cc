@@ -46,14 +46,15 @@ awaitable<Result<void>> check_split(Client& client, wire::SplitPartition split) 
   const auto taker = arc_of_partition(client.arcs(), dir, split.at());
   if (taker == arc_of_partition(client.arcs(), dir, split.from())) co_return Result<void>();
   CO_TRY(const bool has_start, co_await reader.has_hash(dir, split.at(), split.at()));
-  wire::Query query;
-  query.mutable_find_partitions()->set_dir(dir);
-  CO_TRY(const auto found, co_await client.query(taker, std::move(query)));
-  const auto is_inside = [&](std::uint64_t from) { return split.at() < from && from <= split.end(); };
-  if (!has_start && std::ranges::none_of(found.notes(), is_inside, &wire::NotePartition::from))
-    co_return Result<void>();
+  if (!has_start) {
+    wire::Query query;
+    query.mutable_find_partitions()->set_dir(dir);
+    CO_TRY(const auto found, co_await client.query(taker, std::move(query)));
+    const auto is_inside = [&](std::uint64_t from) { return split.at() < from && from <= split.end(); };
+    if (std::ranges::none_of(found.notes(), is_inside, &wire::NotePartition::from)) co_return Result<void>();
+  }
   REACHED("split meets a leftover partition");
-  co_return Error{Errc::exists, "the other arc has a part of this range from before chordfs recover"};
+  co_return Error{Errc::not_permitted, "the other arc has a part of this range from before chordfs recover"};
 }
 
 }  // namespace chordfs
