@@ -18,8 +18,6 @@ namespace chordfs {
 namespace {
 /// A node that restarts finds its ring through those it has met, perhaps a moment ago.
 constexpr Duration kSavePeersEvery = 1s;
-/// A stopping node waits for a mount on a busy machine until that has been silent for so long.
-constexpr Duration kDrainSilence = 3s;
 /// Leases must run out before an arc changes hands.
 constexpr Duration kHandOverTime = 5s;
 constexpr std::size_t kPeersSavedMax = 256;
@@ -487,7 +485,8 @@ awaitable<void> Node::drain() {
       co_await at_once(runtime_, leaders.size(), leaders.size(), [&](std::size_t i) -> awaitable<Result<void>> {
         Request request;
         request.header.mutable_cut()->set_step(wire::CutRequest::FLUSH);
-        request.header.mutable_cut()->set_milliseconds(wire::milliseconds_of(kDrainSilence));
+        // A leader before version 0.5 waits for a silent mount only as long as it is told.
+        request.header.mutable_cut()->set_milliseconds(wire::milliseconds_of(kRelayFoundWithin));
         // A leader that does not answer cannot take the mounts' changes either.
         std::ignore = co_await client_->call(leaders[i], std::move(request), kFlushTimeMax + kClientCallTimeout);
         co_return Result<void>();

@@ -31,9 +31,7 @@ awaitable<Result<void>> CutGate::flush(wire::CutRequest request) {
   for (const auto arc : request.arcs()) known_from = std::max(known_from, leases_.mounts_known_from(arc));
   REACHED_IF(known_from > runtime_.now(), "snapshot waits for the mounts of a previous leader");
   // A mount whose link to this node has just broken needs longer than its lease to find a relay.
-  RecallDeadline deadline{
-      .silence = std::max(kWriterGrace, wire::from_milliseconds(request.milliseconds()) - kLeaseHold),
-      .stall = kOneRequestStallMax};
+  RecallDeadline deadline{.silence = kRelayFoundWithin - kLeaseHold, .stall = kOneRequestStallMax};
   if (!request.arcs().empty()) {
     wire::Query query;
     query.mutable_arc_usage();

@@ -160,20 +160,18 @@ TEST_F(CutOff, ALookupByNumberDoesNotShowDirtyDataThatHasLost) {
 /// The dirty data of `far` can reach the leader only through a relay, which takes longer to find than its lease lasts.
 class BrokenLink : public BedTest {
  protected:
-  void write_and_cut() {
+  /// Returns the cut of a snapshot from before the write.
+  std::uint64_t write_and_cut() {
     set_dirsync();
     const auto handle = open_for_caching(file);
-    before_ = snapshot("before");
-    ASSERT_EQ(pwrite(far, handle, "2222"), Errc::ok);
+    const auto before = snapshot("before");
+    EXPECT_EQ(pwrite(far, handle, "2222"), Errc::ok);
     network().cut_both(far.host(), *ring.leader_of(0));
+    return before;
   }
   std::uint64_t snapshot(const std::string& name) {
     return call(near, [&](FileSystem& files) { return take_snapshot(ring_client_of(files), dir, name); }).value().cut();
   }
-  std::uint64_t before() const { return before_; }
-
- private:
-  std::uint64_t before_ = 0;
 };
 
 TEST_F(BrokenLink, KeepsNoDirtyDataOutOfASnapshot) {
@@ -184,9 +182,9 @@ TEST_F(BrokenLink, KeepsNoDirtyDataOutOfASnapshot) {
 }
 
 TEST_F(BrokenLink, HidesNoDirtyDataFromADiff) {
-  write_and_cut();
+  const auto before = write_and_cut();
   const auto found =
-      call(near, [&](FileSystem& files) { return diff_trees(files.client(), {.dir = dir, .older = before()}); });
+      call(near, [&](FileSystem& files) { return diff_trees(files.client(), {.dir = dir, .older = before}); });
   EXPECT_EQ(std::ranges::count(found.value(), "file", &Difference::path), 1);
 }
 
