@@ -363,6 +363,24 @@ TEST_F(SickNode, ANodeThatIsCutOffSendsTheReaderOfABlockThatItLacksToTheLeader) 
   EXPECT_EQ(answered(world.run(user.call(at(sick), request, 10s))).code(), Errc::not_owner);
 }
 
+TEST(CutOffNode, DoesNotHoldUpAReadInARingWithoutPlacementTables) {
+  // There a read goes to the leader that the client remembers.
+  Cluster bed(3, {.arc_bits = 0, .level = 6, .evict_after = 10min});
+  auto& reader = bed.client();
+  ASSERT_TRUE(bed.world.run(reader.level_of(0)));
+  for (const auto other : {bed.order[1], bed.order[2]})
+    bed.world.network().cut_both(bed.ring.host(bed.order[0]), bed.ring.host(other));
+  bed.wait(5s);
+
+  RingClient writer(bed.console.runtime(), bed.console.transport(), {bed.at(bed.order[1])});
+  EXPECT_TRUE(bed.world.run(writer.connect()));
+  EXPECT_TRUE(bed.world.run(writer.open_session("writer")));
+  const auto block = writer.new_block(kRootIno);
+  EXPECT_TRUE(bed.world.run(writer.put_block(block, Bytes::copy("contents"))));
+  bed.world.run(writer.stop());
+  EXPECT_EQ(bed.world.run(reader.get_block(block, 0, 8)).code(), Errc::ok);
+}
+
 class SickNodeOfFour : public SickNode {
  protected:
   SickNodeOfFour() : SickNode(4) {}
