@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "proto/rpc/tcp/local_drops.h"
+
 namespace chordfs {
 
 namespace {
@@ -85,7 +87,7 @@ awaitable<Result<void>> Incoming::serve(std::shared_ptr<Incoming> self, TaskGrou
       co_return Error{Errc::bad_message, peer() + " sent a message that is not a request"};
     // The first request tells the connection's lane.
     if (!std::exchange(has_asked_, true) && !is_stranger())
-      enter(lane_of(frame->header.request(), frame->payload.size()));
+      enter(lane_of(frame->header.request(), frame->payload.size()), self, tasks);
     Request request{std::move(*frame->header.mutable_request()), std::move(frame->payload)};
     RequestAccount account(self, request_bytes(request.header, frame->header_bytes, request.payload.size()));
     tasks.spawn(
@@ -94,11 +96,13 @@ awaitable<Result<void>> Incoming::serve(std::shared_ptr<Incoming> self, TaskGrou
   }
 }
 
-void Incoming::enter(Lane lane) {
+void Incoming::enter(Lane lane, const std::shared_ptr<Incoming>& self, TaskGroup& tasks) {
   if (!is_local_ && lane != Lane::link_test) link_.count_in(shared_.traffic);
   if (lane != Lane::bulk || link_.closed()) return;
   tolerate_pauses(descriptor_);
   link_.use_io_thread(shared_.runtime);
+  tasks.spawn("retry local drops",
+              retry_local_drops(shared_.runtime, std::shared_ptr<Link>(self, &link_), descriptor_));
 }
 
 awaitable<Result<void>> Incoming::fill() {

@@ -73,7 +73,7 @@ class Incoming {
 
   awaitable<Result<void>> serve(std::shared_ptr<Incoming> self, TaskGroup& tasks);
   awaitable<Result<void>> fill();
-  void enter(Lane lane);
+  void enter(Lane lane, const std::shared_ptr<Incoming>& self, TaskGroup& tasks);
   /// Waits until there is memory for the large frame that has begun.
   awaitable<void> take_room();
   void leave_room();

@@ -6,6 +6,7 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/text/printable.h"
+#include "proto/rpc/tcp/local_drops.h"
 #include "proto/rpc/tcp/send_queue.h"
 #include "proto/wire/request_words.h"
 
@@ -55,7 +56,11 @@ awaitable<void> Outgoing::run(std::shared_ptr<Outgoing> self, TaskGroup& tasks, 
   if (result && self->guard_ && !self->guard_->counts(self->link_->other()))
     result = Error{Errc::unreachable, self->peer() + ": its key was revoked"};
   if (result && !self->has_ended()) {
-    if (self->lane_ == Lane::bulk) self->link_->use_io_thread(self->runtime_);
+    if (self->lane_ == Lane::bulk) {
+      self->link_->use_io_thread(self->runtime_);
+      tasks.spawn("retry local drops",
+                  retry_local_drops(self->runtime_, std::shared_ptr<Link>(self, &*self->link_), self->descriptor_));
+    }
     self->state_ = State::open;
     self->settled_.notify_all();
     tasks.spawn("send calls", write(self));
@@ -144,7 +149,7 @@ CallState Outgoing::look(Seen& seen) const {
   const bool has_received = std::exchange(seen.fills, fills_) != fills_;
   seen.is_unsent = seen.frame_end + queue.unacknowledged > link_->written();
   // The kernel of a frozen peer acknowledges bytes too, until its window closes.
-  if (seen.is_unsent && queue.is_window_open && queue.acknowledged > before) return CallState::sending;
+  if (seen.is_unsent && queue.is_window_open && queue.acknowledged != before) return CallState::sending;
   return has_received && link_->midway() ? CallState::receiving : CallState::held;
 }
 

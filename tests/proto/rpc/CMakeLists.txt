@@ -9,8 +9,8 @@ chordfs_test(asio_runtime_test
   LABEL unit)
 
 chordfs_test(tcp_transport_test
-  SOURCES guard_test.cc handshakes_test.cc inspection_test.cc limits_test.cc misbehaviour_test.cc raw_peer.cc slow_peers_test.cc
-    tcp_transport_test.cc tls_stream_test.cc
+  SOURCES guard_test.cc handshakes_test.cc inspection_test.cc limits_test.cc local_drops_test.cc misbehaviour_test.cc raw_peer.cc
+    slow_peers_test.cc tcp_transport_test.cc tls_stream_test.cc
   DEPENDS chordfs_rpc
   LABEL unit)
 
