@@ -1,6 +1,6 @@
 chordfs_library(chordfs_rpc
   SOURCES endpoint.cc transport.cc
-    health/call_watch.cc health/peer_health.cc health/prober.cc health/relay.cc
+    health/call_watch.cc health/peer_health.cc health/prober.cc health/queueing_delay.cc health/relay.cc
     health/routing_transport.cc
     os/asio_runtime.cc os/io_threads.cc os/inspection.cc os/lasting_signals.cc os/timer_queue.cc
     stream/connector.cc stream/guard.cc stream/handshakes.cc stream/listening.cc stream/reach.cc stream/stream.cc

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "proto/base/reached.h"
+#include "proto/rpc/health/prober.h"
 
 namespace chordfs {
 
@@ -14,6 +15,10 @@ constexpr Duration kLostAfter = 2s, kSilentPeerMax = 10s;
 constexpr Duration kPauseMax = 60s;
 /// The replies that keep arriving may all be those of other calls.
 constexpr Duration kReceivingMax = 10min;
+/// The busiest node is far later than the mean. If calls gave up before it answers, all its work would be wasted.
+constexpr int kQueueingDelaysWaitedFor = 24;
+/// A ping waits less, because a session outlasts a broken link only if its relay is found soon.
+constexpr Duration kQueueingWaitMax = 6s, kPingQueueingWaitMax = 800ms;
 
 /// Returns true for a request to one holder of a block, whose sender can go on without that node.
 bool is_for_holder(const wire::Request& request) {
@@ -45,6 +50,12 @@ Duration CallWatch::look(CallState state) {
     begun_ = moved_at_ = alive_at_ = now - std::min(timeout_, kSlowCallAfter);
     until_ = begun_ + std::min<Duration>(timeout_, 24h);
   }
+  // A renewal's short timeout ends with its lease.
+  if (const auto delay = health_.queueing_delay();
+      delay > 0s && timeout_ >= kPingPatience && timeout_ < kLongCallMin && !health_.is_link_broken(to_))
+    until_ = std::max(
+        until_, begun_ + timeout_ +
+                    std::min(kQueueingDelaysWaitedFor * delay, is_ping_ ? kPingQueueingWaitMax : kQueueingWaitMax));
   note_progress(state);
   if (has_better_way()) return 0s;
   const bool is_long = timeout_ >= kLongCallMin;

@@ -21,6 +21,8 @@ constexpr Duration kReportedAfter = 5s;
 constexpr Duration kSlowLinkSilenceMax = 3s, kSlowNodeSizeTestEvery = 5min;
 constexpr Duration kCongestedFor = 5s, kCheckWhileMovingEvery = 1500ms, kQueuedRoundTripMin = 50ms;
 constexpr int kFaultsReportedMax = 16;
+/// The path to a node may become longer for good.
+constexpr Duration kQuickestKeptFor = 10min;
 
 double scale_of(std::size_t bytes) {
   return 1 + static_cast<double>(bytes) / kBytesPerRoundTrip;
@@ -77,6 +79,16 @@ void PeerHealth::heard(const Endpoint& node, const wire::Reply& reply) {
     if (reply.ping().is_uploading()) peer.uploading_at = runtime_.now();
   }
   if (peer.is_slow != reply.is_slow()) note_slow(node, reply.is_slow());
+}
+
+void PeerHealth::note_round_trip(const Endpoint& node, Time sent) {
+  auto& peer = at(node);
+  const auto now = runtime_.now();
+  if (now - sent <= peer.quickest || now > peer.quickest_at + kQuickestKeptFor) {
+    peer.quickest = now - sent;
+    peer.quickest_at = now;
+  }
+  if (!peer.is_slow) queueing_delay_.add(node, now - sent - peer.quickest, sent, now);
 }
 
 void PeerHealth::probe(const Endpoint& node) {

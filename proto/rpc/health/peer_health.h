@@ -9,6 +9,7 @@
 #include <span>
 
 #include "proto/rpc/endpoint.h"
+#include "proto/rpc/health/queueing_delay.h"
 
 namespace chordfs {
 
@@ -47,6 +48,8 @@ class PeerHealth {
   /// The node may serve as a relay.
   void know(const Endpoint& node) { at(node); }
   void heard(const Endpoint& node, const wire::Reply& reply);
+  /// The node has answered a request that costs it no work.
+  void note_round_trip(const Endpoint& node, Time sent);
   /// Has the node pinged, without a verdict yet.
   void check(const Endpoint& node);
   /// The node has not answered what was sent to it at `asked`.
@@ -84,8 +87,11 @@ class PeerHealth {
   bool is_moving(const Endpoint& node) const;
   /// Returns true while requests of this process move over a slow link.
   bool is_uploading() const { return runtime_.now() < uploading_until_; }
-  /// Returns true for some seconds more, unless the slow link is a sick node's. Periodic traffic backs off meanwhile.
-  bool is_congested() const { return runtime_.now() < congested_until_; }
+  Duration queueing_delay() const { return queueing_delay_.get(runtime_.now()); }
+  /// Returns true while the replies of several nodes are late. Retries and rebalancing slow down meanwhile.
+  bool is_overloaded() const { return queueing_delay() > 0s; }
+  /// Returns true then, and until some seconds after a slow upload to a healthy node. Periodic traffic backs off.
+  bool is_congested() const { return runtime_.now() < congested_until_ || is_overloaded(); }
   /// The node last said then that its own uploads move.
   Time uploading_at(const Endpoint& node) const { return of(node).uploading_at; }
   /// Returns true if the node has the zone of this process. The first question has it pinged.
@@ -125,6 +131,8 @@ class PeerHealth {
   struct Peer : Faults {
     Time heard_at = Time::min(), pinged_at = Time::min(), size_tested_at = Time::min(), used_at = Time::min();
     Time moving_until = Time::min(), uploading_at = Time::min();
+    Duration quickest = 1h;
+    Time quickest_at{};
     std::optional<std::string> zone;
     std::array<TransferTimes, 2> times;
   };
@@ -139,6 +147,7 @@ class PeerHealth {
   std::string zone_;
   std::map<Endpoint, Peer> peers_;
   std::set<Endpoint> probed_;
+  QueueingDelay queueing_delay_;
   std::map<std::string, Time> unheard_until_;
   Time uploading_until_ = Time::min(), congested_until_ = Time::min(), dropped_large_at_ = Time::min();
 };

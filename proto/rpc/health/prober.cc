@@ -62,6 +62,7 @@ awaitable<void> Prober::test_link(Endpoint node, Duration patience) {
     co_return;
   }
   health_.heard(node, reply->header);
+  health_.note_round_trip(node, sent);
   // A node that refuses pings closes the connection on a payload.
   if (!reply->header.has_ping()) health_.size_test_ended(node, true);
   if (!health_.needs_size_test(node)) co_return;

@@ -5,6 +5,14 @@
 
 namespace chordfs {
 
+namespace {
+constexpr Duration kQuickReplyMax = 5ms;
+
+bool is_answered_from_memory(const wire::Request& request) {
+  return request.has_find() || request.has_neighbours() || request.has_arc_view() || request.has_ring_info();
+}
+}  // namespace
+
 RoutingTransport::RoutingTransport(Runtime& runtime, Transport& network)
     : runtime_(runtime),
       network_(network),
@@ -38,9 +46,13 @@ awaitable<Result<Reply>> RoutingTransport::call(Endpoint to, Request request, Du
   }
   // The reply to a Relay, or the lack of one, tells of its target.
   const bool is_relay = request.header.has_relay();
+  const bool is_trivial = is_answered_from_memory(request.header);
+  const auto sent = runtime_.now();
   CallWatch watch(runtime_, health_, to, request.header, timeout);
   auto reply = co_await network_.call_while(to, std::move(request), timeout, watch.callback());
   if (reply && !is_relay) health_.heard(to, reply->header);
+  // A quick reply of any kind shows how near the node is, and that nothing queues.
+  if (reply && (is_trivial || runtime_.now() - sent < kQuickReplyMax)) health_.note_round_trip(to, sent);
   if (reply.code() != Errc::unreachable && reply.code() != Errc::timed_out) co_return reply;
   // A short timeout proves little.
   const bool has_run_out = runtime_.now() - watch.begun() >= timeout;
