@@ -197,8 +197,13 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
   if (result && !reply.header.has_arc_view()) co_return reply;
   if (arcs_)
     if (auto heard = arcs_->majority_heard(arc)) reply.header.set_majority_heard(wire::milliseconds_of(*heard));
-  if (result.code() == Errc::not_owner && arcs_)
-    if (auto hint = arcs_->hint(arc)) *reply.header.mutable_hint() = std::move(*hint);
+  if (result.code() != Errc::not_owner || !arcs_) co_return reply;
+  // In a ring that has grown quickly, a lookup may name only nodes that have no replica of the arc yet.
+  const auto* announced = trees_ && !reply.header.has_majority_heard() ? trees_->news().announced_leader(arc) : nullptr;
+  if (auto hint = arcs_->hint(arc))
+    *reply.header.mutable_hint() = std::move(*hint);
+  else if (announced != nullptr)
+    *reply.header.mutable_announced_leader() = *announced;
   co_return reply;
 }
 
@@ -339,7 +344,7 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       co_return reply;
     case wire::Request::kPlacementNews:
       block_service_->receive(header.placement_news());
-      trees_->news().heard_of(header.placement_news().arcs());
+      trees_->news().heard_of(header.placement_news().arcs(), header.placement_news().leader());
       co_return reply;
     case wire::Request::kLeaderNews:
       trees_->news().receive(header.leader_news());

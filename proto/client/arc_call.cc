@@ -9,6 +9,7 @@
 #include <ranges>
 #include <utility>
 
+#include "proto/base/reached.h"
 #include "proto/base/text/printable.h"
 #include "proto/rpc/endpoint.h"
 
@@ -122,6 +123,7 @@ ArcCall::Then ArcCall::take(const Asked& asked, Time now) {
         follow(*asked.leader, now);
       else
         clueless_.insert(asked.node);
+      if (asked.announced_leader) ask_last(*asked.announced_leader);
       last_ = {Errc::unavailable, fmt::format("arc {} has no leader at the moment", arc_)};
       return Then::next_node;
     case Errc::wrong_ring:
@@ -146,6 +148,14 @@ ArcCall::Then ArcCall::take(const Asked& asked, Time now) {
 void ArcCall::follow(Endpoint node, Time now) {
   if (auto silent = silent_.find(node); silent != silent_.end() && now < silent->second + kNamedInSpite) return;
   next_.push_front(std::move(node));
+}
+
+/// An announcement may be seconds old, so it only adds a node that this call would not ask otherwise.
+void ArcCall::ask_last(Endpoint node) {
+  if (is_silent(node) || std::ranges::count(next_, node) > 0 || std::ranges::count(tries_, node, &Try::node) > 0)
+    return;
+  REACHED("call tries the announced leader");
+  next_.push_back(std::move(node));
 }
 
 void ArcCall::note(const Asked& asked) {

@@ -30,6 +30,7 @@ class ArcCall {
     std::string context = {};             ///< The node's explanation of an error.
     std::optional<Endpoint> leader = {};  ///< not_owner: whom the node takes for the leader.
     Duration took = {}, timeout = {};
+    std::optional<Endpoint> announced_leader = {};  ///< not_owner: a node that is no member has heard of this one.
     /// A node of this ring replied. (With wrong_ring, a node of another ring has that address now.)
     bool heard() const { return replied && code != Errc::wrong_ring; }
     /// The node is not there any more.
@@ -89,6 +90,7 @@ class ArcCall {
   };
   std::string tries_text() const;
   void follow(Endpoint node, Time now);
+  void ask_last(Endpoint node);
   void note(const Asked& asked);
   bool is_silent(const Endpoint& node) const { return silent_.contains(node) || doubtful_.contains(node); }
   void look_beyond_lookup();

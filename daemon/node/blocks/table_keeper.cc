@@ -109,6 +109,7 @@ void TableKeeper::announce(const std::vector<ArcNumber>& arcs) {
         nodes.try_emplace(member.node.bytes(), peer_of(member, member.at));
   }
   if (news.arcs().empty()) return;
+  *news.mutable_leader() = peers_.self();
   for (const auto& node : roster_.known().nodes())
     if (node.state() == wire::Roster::IN || node.state() == wire::Roster::LEAVING)
       nodes[node.peer().node()] = node.peer();

@@ -83,10 +83,19 @@ void LeaderNews::receive(const wire::LeaderNews& news) {
     if (arc < leader_heard_.size()) sessions_.arcs[arc] = runtime_.now();
 }
 
-void LeaderNews::heard_of(const google::protobuf::RepeatedField<std::uint32_t>& arcs) {
+void LeaderNews::heard_of(const google::protobuf::RepeatedField<std::uint32_t>& arcs, const wire::Peer& leader) {
   const auto now = runtime_.now();
-  for (const auto arc : arcs)
-    if (arc < leader_heard_.size()) leader_heard_[arc] = now;
+  const auto shared = leader.port() != 0 ? std::make_shared<const wire::Peer>(leader) : nullptr;
+  for (const auto arc : arcs) {
+    if (arc >= leader_heard_.size()) continue;
+    leader_heard_[arc] = now;
+    leaders_[arc] = shared;
+  }
+}
+
+const wire::Peer* LeaderNews::announced_leader(ArcNumber arc) const {
+  const auto found = leaders_.find(arc);
+  return found == leaders_.end() ? nullptr : found->second.get();
 }
 
 void LeaderNews::look_for_unheard_arcs() {

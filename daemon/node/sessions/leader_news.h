@@ -10,6 +10,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <vector>
 
 #include "daemon/arc/arcs.h"
@@ -44,7 +45,9 @@ class LeaderNews final : public LeaderJob {
 
   void receive(const wire::LeaderNews& news);
   /// The leader of these arcs has announced them.
-  void heard_of(const google::protobuf::RepeatedField<std::uint32_t>& arcs);
+  void heard_of(const google::protobuf::RepeatedField<std::uint32_t>& arcs, const wire::Peer& leader = {});
+  /// Returns the node that has announced the arc last, if any.
+  const wire::Peer* announced_leader(ArcNumber arc) const;
 
   /// Returns the part for mounts.
   const wire::LeaderNews& orphans() const { return for_mounts_; }
@@ -72,6 +75,7 @@ class LeaderNews final : public LeaderJob {
   Topic own_orphans_, own_sessions_, orphans_, sessions_;
   wire::LeaderNews for_mounts_;
   std::vector<Time> leader_heard_;  ///< By arc.
+  std::map<ArcNumber, std::shared_ptr<const wire::Peer>> leaders_;
   Time posted_at_{}, looked_at_{};
 };
 
