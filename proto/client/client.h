@@ -190,6 +190,8 @@ class Client {
   virtual awaitable<Time> give_up_at(ArcNumber /*arc*/, Time since) { co_return since + timeout_; }
   /// Returns true if some arc has lately left a call without an answer, and has not answered since.
   virtual bool has_outage() const { return false; }
+  /// Returns true while the replies of several nodes are late, so that requests which can wait should.
+  virtual bool is_overloaded() { return false; }
 
   /// The session that was opened last, closed or not; 0: none was.
   virtual std::uint64_t last_session() const = 0;

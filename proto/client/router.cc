@@ -41,6 +41,17 @@ constexpr Duration kAskAroundEvery = 400ms, kAskAroundTime = 5s;
 /// All calls share this budget for those questions. Without it they multiply the load of a ring that is slow, until
 /// they alone keep it overloaded.
 constexpr Duration kTimePerProbe = 50ms, kProbeBurst = 64 * kTimePerProbe;
+/// Under overload, probes, retries and the hedged hops of lookups are so much rarer.
+constexpr int kOverloadBackoff = 8;
+
+Duration backed_off(const PeerHealth& health, Duration pause) {
+  return health.is_overloaded() ? kOverloadBackoff * pause : pause;
+}
+
+Duration retry_pause(Router& router, ArcCall& call) {
+  auto& runtime = router.runtime();
+  return std::min<Duration>(runtime.jitter(backed_off(router.health(), call.pause())), call.until() - runtime.now());
+}
 
 /// Before a call is given up, nodes are asked once more whether the arc's majority lives. They get kFirstAnswer,
 /// because all of them may be slow; once one has answered, the others get only kLastAnswer.
@@ -186,6 +197,7 @@ awaitable<Result<Location>> Router::search(Id id, Locations* known, std::optiona
   // A long timeout costs little if a node is silent, because the lookup soon asks others as well. If the node is only
   // slow, its answer still counts.
   if (until != Time::max()) config.timeout = hop;
+  config.patience = backed_off(health_, config.patience);
   Lookup search(runtime_, transport_, asks_, config, id);
   if (dead) search.avoid(*dead);
   for (const auto& door : via_) search.candidates().offer(door);
@@ -273,12 +285,12 @@ awaitable<bool> Router::goes_on(const ArcCall& call, Time begun, std::optional<T
 
 /// Asks a node again and again, until the call ends, whether a majority of the arc lives.
 awaitable<void> Router::watch_majority(ArcNumber arc, Endpoint node, std::weak_ptr<Patience> call) {
-  for (; !call.expired(); co_await runtime_.sleep(runtime_.jitter(kAskAroundEvery))) {
+  for (; !call.expired(); co_await runtime_.sleep(runtime_.jitter(backed_off(health_, kAskAroundEvery)))) {
     if (probes_paid_at_ >= runtime_.now() + kProbeBurst) {
       REACHED("probes of waiting calls exceed their budget");
       continue;
     }
-    probes_paid_at_ = std::max(probes_paid_at_, runtime_.now()) + kTimePerProbe;
+    probes_paid_at_ = std::max(probes_paid_at_, runtime_.now()) + backed_off(health_, kTimePerProbe);
     std::ignore = co_await ask_for_majority(*this, arc, node, kAskAroundTime, call);
   }
 }
@@ -288,7 +300,7 @@ awaitable<Result<void>> Router::find_nodes(ArcCall& call) {
   const auto until = call.until();
   if (call.looked_up()) {
     ++counters_.retries;
-    co_await runtime_.sleep(std::min(runtime_.jitter(call.pause()), Duration(until - runtime_.now())));
+    co_await runtime_.sleep(retry_pause(*this, call));
   }
   auto nodes = co_await candidates(call.arc(), call.take_dead(), until, call.hop_time());
   if (nodes) {
@@ -321,6 +333,8 @@ awaitable<Result<Reply>> Router::ask(const ArcCall& call, Endpoint node, Request
   }
   auto reply = co_await this->call(node, request, asked.timeout);
   asked.took = runtime_.now() - began;
+  // The transport has waited longer on purpose, so this process was not stopped.
+  if (health_.is_overloaded()) asked.timeout = std::max<Duration>(asked.timeout, asked.took - 1ms);
   asked.node = std::move(node);
   asked.replied = reply.has_value();
   asked.code = reply ? static_cast<Errc>(reply->header.error()) : reply.code();
@@ -331,6 +345,7 @@ awaitable<Result<Reply>> Router::ask(const ArcCall& call, Endpoint node, Request
   if (reply) {
     asked.context = reply->header.context();
     if (reply->header.has_hint()) asked.leader = endpoint_of(reply->header.hint());
+    if (reply->header.has_announced_leader()) asked.announced_leader = endpoint_of(reply->header.announced_leader());
     heed(*call.patience(), *reply, runtime_.now());
   }
   co_return reply;
@@ -411,7 +426,7 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
         if (reply && guess && asked.node == guess->at && !call.looked_up()) count_guess();
         co_return answered(std::move(reply));
       case ArcCall::Then::same_node:
-        co_await runtime_.sleep(std::min(runtime_.jitter(call.pause()), Duration(call.until() - runtime_.now())));
+        co_await runtime_.sleep(retry_pause(*this, call));
         call.again(std::move(asked.node));
         break;
       case ArcCall::Then::next_node:

@@ -21,6 +21,9 @@ constexpr Duration kConfirmAgainAfter = 100ms, kResendRefusedAfter = 100ms;
 /// This is enough for an election. With a deadline of its own, the call does not wait for the mount's timeout.
 constexpr Duration kFindLeaderWithin = 3s;
 
+/// A slow arc is waited for, so under overload its renewals would pile up.
+constexpr std::size_t kRenewalsInFlightMax = 2;
+
 /// The facts of a session change once for so many transactions.
 constexpr std::uint64_t kSeqsAtOnce = 256;
 
@@ -308,6 +311,7 @@ awaitable<void> SessionClient::renew(Duration first_after) {
     by_arc[client_.arc_of_ino(session_)];
     for (const auto& [ino, count] : opens_) by_arc[client_.arc_of_ino(ino)].push_back(ino);
     for (auto& [arc, inos] : by_arc) {
+      if (asserting_.count(arc) >= kRenewalsInFlightMax && router_.health().is_overloaded()) continue;
       const bool has_locks =
           holder_ != nullptr && std::ranges::any_of(inos, std::bind_front(&LeaseHolder::has_locks, holder_));
       tasks_.spawn("assert opens", assert_opens(arc, std::move(inos), has_locks));
@@ -342,6 +346,7 @@ awaitable<Result<void>> SessionClient::confirm(ArcNumber arc, const Time& renewe
 
 awaitable<void> SessionClient::assert_opens(ArcNumber arc, std::vector<std::uint64_t> inos, bool has_locks) {
   const auto asked = runtime_.now();
+  const AtEnd ended([this, entry = asserting_.insert(arc)] { asserting_.erase(entry); });
   Request request;
   auto& opens = *request.header.mutable_assert_opens();
   opens.set_arc(arc);

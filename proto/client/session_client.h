@@ -101,6 +101,7 @@ class SessionClient {
   std::function<wire::MountWork()> work_;
   std::function<std::uint64_t()> low_water_mark_;
   std::map<std::uint64_t, std::size_t> opens_;
+  std::multiset<ArcNumber> asserting_;  ///< This has an arc once for each of its renewals in flight.
   Client::OrphanWatch orphan_watch_;
 
   std::function<void(const SessionFacts&)> keep_facts_;

@@ -21,6 +21,8 @@ constexpr Duration kPausePerListedBlock = 10ms;
 /// Arcs wait their turn to be copied, and each copy is announced. So the more of them wait, the less often they are
 /// surveyed.
 constexpr Duration kPausePerWaitingArc = 100ms;
+/// A survey asks every node of the arc's table.
+constexpr Duration kOverloadedPausePerNode = 200ms;
 
 bool waits_for_copies(const Findings& findings) {
   return findings.repair_bytes + findings.move_bytes + findings.convert_bytes > 0 || !findings.behind.empty();
@@ -138,6 +140,8 @@ awaitable<void> Surveyor::survey_and_reschedule(ArcNumber arc) {
   auto& state = arcs_[arc];
   state.is_running = true;
   const auto place = co_await places_.acquire();
+  if (tables_.known(arc) && client_.is_overloaded())
+    co_await runtime_.sleep(runtime_.jitter(kOverloadedPausePerNode * std::ssize(tables_.known(arc)->nodes)));
   state.due = Time::max();
   state.release_delay = {};
   const auto table = tables_.known(arc);

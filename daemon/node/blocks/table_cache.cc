@@ -10,6 +10,7 @@ namespace {
 constexpr std::size_t kTablesFetchedAtOnce = 128;
 /// A join changes all tables for all nodes. No request waits for these fetches, so they must not fill the queues.
 constexpr std::size_t kRefreshesAtOnce = 8;
+constexpr Duration kOverloadedRefreshPause = 2s;
 }  // namespace
 
 TableCache::TableCache(Client& client, bool may_have_tables, Changed changed)
@@ -38,6 +39,7 @@ void TableCache::heard(ArcNumber arc, std::uint64_t version) {
 
 awaitable<void> TableCache::refresh(ArcNumber arc) {
   const auto turn = co_await refreshes_.acquire();
+  if (client_.is_overloaded()) co_await client_.runtime().sleep(client_.runtime().jitter(kOverloadedRefreshPause));
   auto& entry = entries_[arc];
   entry.is_queued = false;
   if (!entry.table || entry.table->version != entry.announced) std::ignore = co_await fetch(arc);

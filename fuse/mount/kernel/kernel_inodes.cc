@@ -20,6 +20,9 @@ namespace chordfs::mount {
 namespace {
 constexpr std::uint32_t kOrphansPerPage = 500;
 constexpr Duration kNewsOverdueAfter = kSessionRenewEvery + 1s;
+/// If a poll has lasted so long without any sign of overload, only its arc is unavailable.
+constexpr Duration kOverloadKnownAfter = 3s;
+constexpr Duration kOverloadedPollMax = 10s;
 }  // namespace
 
 KernelInodes::KernelInodes(Client& client, fs::Memos& memos)
@@ -152,12 +155,26 @@ void KernelInodes::hear_of(const wire::LeaderNews& news) {
   for (const auto ino : news.orphans())
     if (const auto arc = client_.arc_of_ino(ino); refers_to(ino) || inherited_arcs_.contains(arc)) poll(arc);
   for (const auto arc : news.orphan_arcs())
-    if (arc < in_arc_.size()) poll(arc);
+    if (arc < in_arc_.size()) due_.insert(arc);
+  poll_due_arcs();
 }
 
 void KernelInodes::poll(ArcNumber arc) {
-  if ((in_arc_[arc] > 0 || inherited_arcs_.contains(arc)) && looking_.insert(arc).second)
+  if ((in_arc_[arc] > 0 || inherited_arcs_.contains(arc)) && looking_.try_emplace(arc, client_.runtime().now()).second)
     tasks_.spawn("look for orphans of an arc", look_for_orphans(arc));
+}
+
+/// Under overload the news is overdue for all mounts at once, and their polls would keep the ring overloaded.
+void KernelInodes::poll_due_arcs() {
+  const auto holds_up_others = [&, now = client_.runtime().now()](const auto& one) {
+    const auto age = now - one.second;
+    return client_.is_overloaded() ? age < kOverloadedPollMax : age > kSlowCallAfter && age < kOverloadKnownAfter;
+  };
+  while (!due_.empty() && std::ranges::none_of(looking_, holds_up_others)) {
+    const auto next = due_.upper_bound(last_polled_);
+    last_polled_ = due_.extract(next != due_.end() ? next : due_.begin()).value();
+    poll(last_polled_);
+  }
 }
 
 awaitable<void> KernelInodes::look_for_orphans() {
@@ -165,9 +182,10 @@ awaitable<void> KernelInodes::look_for_orphans() {
   // Arcs take turns, so that a node that leads many is not asked about all of them at once.
   for (std::size_t step = 0;; step = (step + 1) % kSteps) {
     co_await runtime.sleep(kLookForOrphansEvery / kSteps);
+    due_.merge(std::exchange(to_ask_again_.at(step), {}));
     if (runtime.now() > news_at_ + kNewsOverdueAfter || runtime.now() < polls_until_)
-      for (auto arc = step; arc < in_arc_.size(); arc += kSteps) poll(static_cast<ArcNumber>(arc));
-    for (const auto arc : std::exchange(to_ask_again_.at(step), {})) poll(arc);
+      for (auto arc = step; arc < in_arc_.size(); arc += kSteps) due_.insert(static_cast<ArcNumber>(arc));
+    poll_due_arcs();
   }
 }
 

@@ -91,6 +91,7 @@ class KernelInodes {
   void hear_of(const wire::LeaderNews& news);
   /// Asks the arc in the background, if the kernel may refer to any of its inodes.
   void poll(ArcNumber arc);
+  void poll_due_arcs();
   awaitable<void> let_go(std::vector<Ino> orphans);
   void put(Ino ino, KnownName place);
 
@@ -110,7 +111,9 @@ class KernelInodes {
   std::set<std::pair<Ino, const KnownName*>> by_inode_;  ///< `names_` the other way round; points to its keys.
   std::vector<std::size_t> in_arc_;                      ///< How many inodes of each arc the kernel refers to.
   std::set<Ino> held_;                                   ///< Inodes without a name that are in use here.
-  std::set<ArcNumber> looking_;
+  std::map<ArcNumber, Time> looking_;                    ///< These polls have been in flight since then.
+  std::set<ArcNumber> due_;                              ///< These take turns from `last_polled_` on.
+  ArcNumber last_polled_ = 0;
   static constexpr std::size_t kSteps = 16;
   /// These arcs did not answer, or had orphans that the kernel referred to.
   std::array<std::set<ArcNumber>, kSteps> to_ask_again_;

@@ -199,6 +199,33 @@ TEST_F(KernelInodesTest, AnAnnouncedOrphanIsPursuedUntilTheKernelForgetsIt) {
   }
 }
 
+TEST_F(KernelInodesTest, AnOverloadedRingGetsOnePollAtATime) {
+  struct Stalled : LocalClient {
+    using LocalClient::LocalClient;
+    bool is_overloaded() override { return is_late; }
+    awaitable<Result<wire::QueryAnswer>> look(ArcNumber, wire::Query) override {
+      ++polls;
+      co_await runtime().sleep(1h);
+      co_return wire::QueryAnswer();
+    }
+    bool is_late = true;
+    ArcNumber polls = 0;
+  } client(world.runtime(), ring);
+  KernelInodes unheard(client, memos);
+  unheard.start({}, [](Ino) { return false; });
+  constexpr ArcNumber kArcs = 4;
+  for (ArcNumber arc = 0; arc < kArcs; ++arc) unheard.looked_up(client.arcs().point(arc).top() + 2, 0, "");
+  world.run_for(9s);
+  EXPECT_EQ(client.polls, 1U);
+  world.run_for(10s);
+  EXPECT_EQ(client.polls, 2U);
+  // Without overload these arcs are merely unavailable, and hold up no other.
+  client.is_late = false;
+  world.run_for(20s);
+  EXPECT_EQ(client.polls, kArcs);
+  world.run(unheard.stop());
+}
+
 TEST_F(KernelInodesTest, ALaterWorkerPollsAtItsStartAfterAGapInTheNewsAndForUnknownOrphans) {
   Announcing client(world.runtime(), ring);
   remove();
