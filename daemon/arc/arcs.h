@@ -295,6 +295,7 @@ class Arcs {
   std::string latest_damage_;
   Time latest_damage_at_{};
   std::uint64_t damages_found_ = 0;
+  Semaphore digests_{1};  ///< Queries must not queue behind digests for the threads that read the disk.
   TaskGroup tasks_;
 };
 

@@ -13,6 +13,8 @@ namespace {
 /// A new leader reports members that were silent for so long: a live one has just answered it.
 constexpr Duration kSilentSince = 500ms;
 constexpr int kTicksPerNews = 20, kTicksPerTrim = 10;
+/// While replies are late by a tick on average, some heartbeats are far later. Election timeouts then grow by this.
+constexpr int kOverloadedElectionFactor = 3;
 
 /// True if a flush after this tick would do nothing, as for most arcs that a node only follows. A follower that hears
 /// its leader sends nothing by itself, and every other event calls touch().
@@ -35,13 +37,14 @@ awaitable<void> Arcs::tick() {
     if (is_full()) messenger_.greet_all();
     applier_.set_short_logs(room_.room() > Room::blocks);
     if (ticks % kTicksPerTrim == 0) applier_.trim_logs(arcs_);
-    greets_ = quiescence_.tick();
+    const bool counts_silence = health_.queueing_delay() < kRaftTick || ticks % kOverloadedElectionFactor == 0;
+    greets_ = quiescence_.tick(counts_silence);
     if (greets_) queue_.notify_all();
     for (const auto& [number, arc] : arcs_) {
       if (arc->is_quiesced) continue;
       if (ticks % kTicksPerNews == 0) retire_late_blocks(arc);
       if (!arc->raft || arc->replacing) continue;
-      arc->raft->tick();
+      arc->raft->tick(counts_silence);
       if (arc->raft->leads()) note_unheard_followers(*arc->raft);
       if (!is_quiet(*arc)) touch(arc);
     }

@@ -472,6 +472,7 @@ awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
     bool is_sound = true;
   };
   auto found = std::make_shared<Found>();
+  auto turn = co_await digests_.acquire();
   auto read = co_await disk_.read_at(replay->view, [found, replay](const RecordView& view) {
     const auto number = replay->arc;
     Overlay overlay(view);
@@ -488,6 +489,7 @@ awaitable<Result<Reply>> Arcs::hash(wire::ArcHashRequest request) {
                  });
     found->digest = sum.result();
   });
+  turn = {};
   if (read && !found->is_sound) read = ArcRecords::checksum_error();
   if (read.code() == Errc::corrupt && raft == arc->raft) mark_damaged(arc, read.error());
   CO_TRY_VOID(read);

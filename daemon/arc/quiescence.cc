@@ -13,7 +13,7 @@ constexpr int kGreetingTicks = RaftOptions().heartbeat, kSilentTicksMax = 2 * kG
 constexpr int kTicksPerCleanup = 600;
 }  // namespace
 
-bool Quiescence::tick() {
+bool Quiescence::tick(bool counts_silence) {
   if (++ticks_ == kTicksPerCleanup) {
     ticks_ = 0;
     const auto before = std::exchange(silent_ticks_, {});
@@ -22,7 +22,7 @@ bool Quiescence::tick() {
   }
   std::vector<Uuid> silent;
   for (auto& [node, ticks] : silent_ticks_)
-    if (++ticks >= kSilentTicksMax) silent.push_back(node);
+    if (counts_silence && ++ticks >= kSilentTicksMax) silent.push_back(node);
   for (const auto& node : silent) {
     REACHED("silent node wakes quiesced arcs");
     wake_shared(node, kSilentTicksMax - 1);

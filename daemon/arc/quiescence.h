@@ -22,8 +22,8 @@ class Quiescence {
   Quiescence(const std::map<ArcNumber, ArcPtr>& arcs, Messenger& messenger, Touch touch)
       : arcs_(arcs), messenger_(messenger), touch_(std::move(touch)) {}
 
-  /// Returns true if the messenger has frames to flush.
-  bool tick();
+  /// Returns true if the messenger has frames to flush. `counts_silence` is as in Raft::tick().
+  bool tick(bool counts_silence = true);
   /// Call this for each frame, before its messages are handled.
   void heard(const Uuid& node, const wire::RaftFrame& frame, bool is_in_sequence);
   /// Call this before the replica handles the message.

@@ -21,9 +21,12 @@ constexpr std::size_t kLooksAtOnce = 16;
 constexpr std::uint64_t kNearly = 5;
 /// Disks often fill up together, and news of the others takes some ticks. So a full node keeps its arcs for this long.
 constexpr Duration kFullLeaderGrace = 1s;
-/// So many arcs change members or leaders at once. The window doubles in each round, and halves if the node is late.
+/// So many arcs change members or leaders at once. Each one that is done adds a place, and a late round halves them.
 TUNABLE(std::size_t, kMovingArcsFirst, 16, 2);
 constexpr Duration kRoundGap = 20ms, kRoundLateAfter = 30ms, kJoinCountsFor = 5s, kHandoverCountsFor = 500ms;
+/// Under overload the window shrinks to this, and a join keeps its place for longer. Repairs get as many more.
+constexpr std::size_t kOverloadedWindow = 2;
+constexpr Duration kOverloadedJoinCountsFor = 30s;
 /// A node that keeps falling silent would lose each arc again by an election.
 constexpr Duration kSteadyBeforeLeading = 1500ms;
 }  // namespace
@@ -58,10 +61,19 @@ awaitable<void> ViewChanger::rounds() {
       window_ = std::max(window_, kMovingArcsFirst) / 2;
       co_await runtime_.sleep(std::min(late, kRoundEvery));
     } else {
-      window_ = std::max(kMovingArcsFirst, 2 * std::min(window_, moving_until_.size()));
+      window_ = std::max(kMovingArcsFirst, std::min(window_ + moved_, 2 * moving_until_.size()));
     }
-    std::erase_if(moving_until_, [this](const auto& one) { return one.second <= runtime_.now(); });
+    moved_ = 0;
     const auto arcs = hooks_.arcs();
+    const bool is_overloaded = hooks_.is_overloaded();
+    if (is_overloaded) window_ = std::min(window_, kOverloadedWindow);
+    std::erase_if(moving_until_, [&](const auto& one) {
+      if (one.second > runtime_.now()) return false;
+      const bool is_handed_over =
+          std::ranges::none_of(arcs, [&](const ArcPtr& arc) { return arc->number == one.first && arc->leads(); });
+      if (is_handed_over) ++moved_;
+      return is_handed_over || !is_overloaded || one.second + kOverloadedJoinCountsFor <= runtime_.now();
+    });
     calm_ = std::max<Duration>(kCalm, std::ssize(arcs) * kCalmPerArc);
     for (const auto& arc : arcs) {
       if (arc->is_quiesced && !arc->leads()) continue;
@@ -193,7 +205,7 @@ awaitable<void> ViewChanger::round(ArcPtr arc) {
                     .should_not_lead = [&](const Uuid& node) { return should_not_lead(*raft, node); },
                 }));
   if (!settled) co_return;
-  moving_until_.erase(arc->number);
+  moved_ += moving_until_.erase(arc->number);
   if (auto view = readdressed(*raft)) {
     take(arc, {.propose = std::move(view)});
     co_return;
@@ -229,11 +241,12 @@ bool ViewChanger::must_wait(const ArcPtr& arc, const ViewStep& step) {
   const bool rebalances =
       step.hand_over_to && !should_not_lead(raft, raft.self().node) && !messenger_.is_leaving(raft.self().node);
   if (rebalances && messenger_.steady_for(*step.hand_over_to) < kSteadyBeforeLeading) {
-    moving_until_.erase(arc->number);
+    moved_ += moving_until_.erase(arc->number);
     return true;
   }
   if (!joins && !rebalances) return false;
-  if (moving_until_.size() >= window_ && !moving_until_.contains(arc->number)) {
+  const bool repairs = !std::ranges::all_of(raft.view().voters, [&](const Replica& one) { return raft.live(one); });
+  if (moving_until_.size() >= window_ + (repairs ? kOverloadedWindow : 0) && !moving_until_.contains(arc->number)) {
     REACHED("join or handover is paced");
     return true;
   }

@@ -40,6 +40,7 @@ class ViewChanger {
     std::function<void(const ArcPtr&)> touch;
     std::function<bool(const Uuid&)> is_in_maintenance;
     std::function<bool(const Uuid&, bool is_overdue)> is_evicted;
+    std::function<bool()> is_overloaded;
   };
   /// `evict_after`: for how long a member may be silent before it is replaced.
   ViewChanger(Runtime& runtime, const Messenger& messenger, Copies& copies, Duration evict_after, Hooks hooks);
@@ -82,7 +83,7 @@ class ViewChanger {
   std::uint64_t news_ = 0;
   Time had_space_at_ = Time::min();         ///< This node's disk was last seen to have space for the log then.
   std::map<ArcNumber, Time> moving_until_;  ///< These arcs count against the window until they settle, or until then.
-  std::size_t window_;
+  std::size_t window_, moved_ = 0;
   Semaphore looks_;
   Signal wake_;
   Duration calm_{};

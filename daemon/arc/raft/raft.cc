@@ -47,15 +47,15 @@ bool Raft::Write::may_be_late() const {
          std::ranges::all_of(entries, [](const LogEntry& entry) { return chordfs::may_be_late(entry.kind); });
 }
 
-void Raft::tick() {
+void Raft::tick(bool counts_silence) {
   if (gone_ || fault_ || diverged_) return;
   since_leases_ = std::min(since_leases_ + 1, kLeasesForgotten);
   // Messages go on saying `leasing` for a while after the last lease was asked for. That lease rests on a round that
   // may still be on its way, and a majority must hear the word in it.
   if (since_leases_ >= kLeaseTicks) leasing_ = false;
   if (leads())
-    tick_leader();
-  else
+    tick_leader(counts_silence);
+  else if (counts_silence || mourned_ || (role_ == Role::follower && !leader_))
     tick_follower();
 }
 

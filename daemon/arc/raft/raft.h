@@ -97,7 +97,8 @@ class Raft {
 
   // ---- Events. ----
 
-  void tick();
+  /// With `counts_silence` false, heartbeats and leases go on, but no member seems to have been silent any longer.
+  void tick(bool counts_silence = true);
   void step(const Uuid& from, const wire::RaftMessage& message);
   void persisted(std::uint64_t write);
   /// That node's process has died, says who talked to it. If it led, no silence need be waited out. Soft: if it is
@@ -236,7 +237,7 @@ class Raft {
   void acknowledge(const Replica& to, std::uint64_t round);
   void reject(const Replica& to, const wire::RaftMessage& message);
   // raft_leader.cc
-  void tick_leader();
+  void tick_leader(bool counts_silence);
   void on_append_reply(const Replica& from, const wire::RaftMessage& message);
   void broadcast(bool heartbeat);
   void send_append(const Replica& to, Progress& progress, bool heartbeat);

@@ -66,9 +66,9 @@ bool Raft::may_contact(const Replica& member) const {
   return member.node != self_.node && (added <= commit_ || added < log_.view_index() || planted(Defect::early_contact));
 }
 
-void Raft::tick_leader() {
+void Raft::tick_leader(bool counts_silence) {
   for (auto& [member, progress] : progress_) {
-    ++progress.silent;
+    if (counts_silence) ++progress.silent;
     progress.rewinds = std::max(progress.rewinds - 1, 0);
   }
   if (options_.relaxed && !transfer_) {
