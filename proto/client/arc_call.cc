@@ -152,8 +152,7 @@ void ArcCall::follow(Endpoint node, Time now) {
 
 /// An announcement may be seconds old, so it only adds a node that this call would not ask otherwise.
 void ArcCall::ask_last(Endpoint node) {
-  if (is_silent(node) || std::ranges::count(next_, node) > 0 || std::ranges::count(tries_, node, &Try::node) > 0)
-    return;
+  if (std::ranges::count(next_, node) > 0 || std::ranges::count(tries_, node, &Try::node) > 0) return;
   REACHED("call tries the announced leader");
   next_.push_back(std::move(node));
 }

@@ -345,7 +345,9 @@ awaitable<Result<Reply>> Router::ask(const ArcCall& call, Endpoint node, Request
   if (reply) {
     asked.context = reply->header.context();
     if (reply->header.has_hint()) asked.leader = endpoint_of(reply->header.hint());
-    if (reply->header.has_announced_leader()) asked.announced_leader = endpoint_of(reply->header.announced_leader());
+    // A leader that was late once in this call is asked again as soon as it answers a ping.
+    if (reply->header.has_announced_leader() && !health_.is_suspect(reply->header.announced_leader()))
+      asked.announced_leader = endpoint_of(reply->header.announced_leader());
     heed(*call.patience(), *reply, runtime_.now());
   }
   co_return reply;

@@ -128,7 +128,19 @@ TEST_F(Overload, AnArcIsFoundBeforeAnyNodeNearItsKeyHasAReplica) {
   RingClient user(console.runtime(), console.transport(), {at(ring.node_count() - 1)});
   user.set_timeout(20s);
   ASSERT_TRUE(world.run(user.connect()));
-  for (ArcNumber arc = 0; arc < 16; ++arc) EXPECT_TRUE(world.run(user.level_of(arc))) << arc;
+  const auto find_all = [&] {
+    return world.run(at_once(user.runtime(), 16, 16, [&](std::size_t arc) -> awaitable<Result<void>> {
+      const auto question = with_fields(fmt::format("arc_view {{ arc: {} }}", arc));
+      CO_TRY_VOID(co_await user.call_arc(static_cast<ArcNumber>(arc), {question, {}}, 15s));
+      co_return Result<void>();
+    }));
+  };
+  EXPECT_TRUE(find_all());
+  // The first request of each call is lost.
+  network.options().latency = [this, sent = world.now()](const SimHost& from, const SimHost&) {
+    return &from == &console && world.now() == sent ? 1h : 0h;
+  };
+  EXPECT_TRUE(find_all());
   world.run(user.stop());
 }
 
