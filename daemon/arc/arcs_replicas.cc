@@ -288,13 +288,18 @@ void Arcs::tell_news() {
   if (silent.empty() && news_.lost() == 0) return;
   std::map<Uuid, NodeNews::Member> members;
   for (const auto& arc : all())
-    for (const auto& member : arc->raft->view().everybody())
-      if (member.node != self_ && !members.contains(member.node))
-        members[member.node] = {messenger_.address_of(member), messenger_.silent_since(member.node, started_at_),
-                                silent.contains(member.node),
+    for (const auto& member : arc->raft->view().everybody()) {
+      if (member.node == self_) continue;
+      if (!members.contains(member.node))
+        members[member.node] = {messenger_.address_of(member), messenger_.silent_since(member.node, started_at_), false,
                                 messenger_.is_leaving(member.node) || hooks_.is_in_maintenance(member.node)};
-  for (const auto& [node, member] : members)
-    if (member.silent) health_.check(member.at);
+      if (!silent.contains(member.node)) continue;
+      auto& known = members[member.node];
+      health_.check(known.at);
+      // Nobody owes a message to a follower that the arc has dropped, so only a ping tells it who is down.
+      known.silent =
+          known.silent || (arc->leads() && !arc->raft->live(member)) || health_.silent_for(peer_of(member, known.at));
+    }
   for (auto& line : news_.look(members, now)) news_log_.tell(line.warns, std::move(line.text));
   for (const auto& [node, lost] : news_.take_replaced()) hooks_.lost(node, lost.at, now - lost.since);
 }

@@ -113,6 +113,11 @@ struct Cluster {
     request.mutable_status()->set_placement(true);
     return call(node, request).value().header.status();
   }
+  /// Counts the node's recent warnings and notices that have these words.
+  std::ptrdiff_t log_lines(Index node, std::string_view words) {
+    return std::ranges::count_if(status(node).work().news(),
+                                 [&](const auto& line) { return line.text().contains(words); });
+  }
   void forget(Index lost, bool fence = false) {
     wire::Request request;
     request.mutable_forget_node()->set_node(peers[lost].node());

@@ -551,14 +551,23 @@ TEST(UsableSpace, FollowsDomainsSharedDisksTheTrashAndTheCode) {
   EXPECT_EQ(space_with(""), "210 of 2100");
 }
 
+TEST(Learner, WithoutALeaderReportsOnlyNodesThatMissItsPings) {
+  Cluster bed(2);
+  const auto leader = bed.order[0], learner = bed.order[1];
+  bed.refuse(&wire::Request::has_arc_page);
+  bed.ring.add_node({0});
+  bed.wait(10s);
+  ASSERT_EQ(bed.raft(learner).view().learners.size(), 2U);
+  bed.ring.host(leader).power_off();
+  bed.wait(30s);
+  EXPECT_EQ(bed.log_lines(learner, bed.at(leader).text() + " has not answered"), 1);
+  EXPECT_EQ(bed.log_lines(learner, bed.at(2).text() + " has not answered"), 0);
+}
+
 TEST(FirstDisk, ThatIsFullOnMostVotersStopsGrowthAndIsLoggedOnceEachTime) {
   Cluster bed(3, {.arc_bits = 0, .evict_after = 1h});
   const auto propose_for = [&](Room purpose) {
     return bed.world.run(bed.arcs(bed.order[0]).propose(0, "", EntryKind::nothing, {}, 1s, purpose)).code();
-  };
-  const auto lines = [&](Cluster::Index node, const char* words) {
-    return std::ranges::count_if(bed.status(node).work().news(),
-                                 [&](const auto& line) { return line.text().contains(words); });
   };
   for (const int round : {1, 2}) {
     for (const auto node : {bed.order[1], bed.order[2]}) {
@@ -569,11 +578,11 @@ TEST(FirstDisk, ThatIsFullOnMostVotersStopsGrowthAndIsLoggedOnceEachTime) {
     EXPECT_EQ(propose_for(Room::growth), Errc::disk_full);
     EXPECT_EQ(propose_for(Room::upkeep), Errc::ok);
     EXPECT_FALSE(bed.arcs(bed.order[0]).has_room(0));
-    EXPECT_EQ(lines(bed.order[0], "has a full disk"), 2 * round);
+    EXPECT_EQ(bed.log_lines(bed.order[0], "has a full disk"), 2 * round);
     for (const auto node : bed.order) bed.ring.disk(node).unfill();
     bed.wait(65s);
     for (const auto* words : {"node's disk is full", "node's disk has free space"})
-      EXPECT_EQ(lines(bed.order[1], words), round);
+      EXPECT_EQ(bed.log_lines(bed.order[1], words), round);
   }
 }
 
