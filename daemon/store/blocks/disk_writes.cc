@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "proto/base/at_end.h"
 #include "proto/base/recent_times.h"
 
 namespace chordfs {
@@ -11,9 +12,25 @@ constexpr Duration kHiccupMax = 300ms, kConfirmRiseAfter = 2s, kSyncTestPauseMax
 constexpr int kTestsForRise = 3, kRiseSmoothing = 8;
 /// Tests take at most one of so many parts of the disk's time.
 constexpr int kSyncTestShare = 100;
+constexpr Duration kLagTimerEvery = 10ms;
 
 bool is_quick_sync(Duration took) {
   return !is_slow_disk(took, Duration());
+}
+
+/// A busy process sees the end of a sync late. A timer beside the test shows by how much.
+awaitable<Result<Duration>> time_without_lag(Runtime& runtime, DiskWrites::Test test) {
+  auto due = runtime.now();
+  Duration lag{};
+  Runtime::TimerId timer{};
+  const std::function<void()> tick = [&] {
+    lag = runtime.now() - std::exchange(due, runtime.now() + kLagTimerEvery);
+    timer = runtime.schedule(due, tick);
+  };
+  tick();
+  const AtEnd ended([&] { runtime.cancel(timer); });
+  CO_TRY(const auto took, co_await test());
+  co_return std::max(took - std::max(lag, runtime.now() - due), std::min(took, kLagTimerEvery));
 }
 
 }  // namespace
@@ -30,7 +47,7 @@ awaitable<void> DiskWrites::measure(Test test) {
   auto best = Duration::max();
   is_in_doubt_ = false;
   for (int tests = 0; tests < kTestsForRise && !is_quick_sync(best) && best > sync_time_ * 5 / 4; ++tests) {
-    const auto took = co_await test();
+    const auto took = co_await time_without_lag(runtime_, test);
     if (!took) {
       sync_time_ = {};
       co_return;

@@ -286,6 +286,19 @@ TEST_F(SickNode, AStarvedLeaderHandsOverUnlessAllAreStarved) {
   EXPECT_NE(leader(), sick);
 }
 
+TEST_F(SickNode, WaitsForACpuDoNotCountAsSlowSyncs) {
+  auto& follower = ring.host(order[2]);
+  // It runs for less time than one sync takes.
+  for (int turn = 0; turn < 300; ++turn) {
+    follower.pause();
+    ASSERT_EQ(change(), Errc::ok);
+    wait(60ms);
+    follower.resume();
+    wait(500us);
+  }
+  EXPECT_EQ(log_lines(leader(), "has a slow disk"), 0);
+}
+
 TEST_F(SickNode, ReadsLeaveASlowHolderAtOnceAndReturnToIt) {
   put(120);
   read_all();
