@@ -98,7 +98,10 @@ void ArcCall::look_beyond_lookup() {
   const auto is_clueless = [this](const Endpoint& node) { return clueless_.contains(node); };
   if (clueless_.empty() || !std::ranges::all_of(next_, is_clueless)) return;
   const auto other = std::ranges::find_if(known_, [&](auto& node) { return !is_clueless(node) && !is_silent(node); });
-  if (other != known_.end()) next_.push_back(*other);
+  if (other != known_.end()) return next_.push_back(*other);
+  // They may have been asked during an election, and a node that is cut off from them names only itself.
+  REACHED("call asks the known nodes again");
+  clueless_.clear();
 }
 
 ArcCall::Then ArcCall::take(const Asked& asked, Time now) {
@@ -152,7 +155,10 @@ void ArcCall::follow(Endpoint node, Time now) {
 
 /// An announcement may be seconds old, so it only adds a node that this call would not ask otherwise.
 void ArcCall::ask_last(Endpoint node) {
-  if (std::ranges::count(next_, node) > 0 || std::ranges::count(tries_, node, &Try::node) > 0) return;
+  // If it is slow, only it can say that the arc's majority lives.
+  if (std::ranges::count(known_, node) == 0) known_.push_back(node);
+  const auto has_refused = [&](const Try& one) { return one.node == node && one.code == Errc::not_owner; };
+  if (std::ranges::count(next_, node) > 0 || std::ranges::any_of(tries_, has_refused)) return;
   REACHED("call tries the announced leader");
   next_.push_back(std::move(node));
 }

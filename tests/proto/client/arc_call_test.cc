@@ -29,6 +29,30 @@ TEST_F(ArcCallTest, AsksTheRingWhenNobodyIsLeftToAsk) {
   EXPECT_EQ(call.next(), std::nullopt);
 }
 
+TEST_F(ArcCallTest, AsksKnownNodesAgainWhileLookupsNameOnlyOneWithoutALeader) {
+  call.know(std::vector{kFirst, kSecond});
+  int asked_second = 0;
+  for (int round = 0; round < 10; ++round) {
+    found({kFirst});
+    while (const auto node = call.next()) {
+      if (node == kSecond) ++asked_second;
+      call.take(asked(*node, Errc::not_owner, true), kCallBegan);
+    }
+  }
+  EXPECT_EQ(asked_second, 5);
+}
+
+TEST_F(ArcCallTest, AsksAnAnnouncedLeaderAgainAfterItsTimeout) {
+  auto referral = asked(kFirst, Errc::not_owner, true);
+  referral.announced_leader = kThird;
+  for (int round = 0; round < 2; ++round) {
+    call.take(referral, kCallBegan);
+    EXPECT_EQ(call.next(), kThird);
+    call.take(asked(kThird, Errc::timed_out, false), kCallBegan);
+  }
+  EXPECT_THAT(call.known(), testing::Contains(kThird));
+}
+
 TEST_F(ArcCallTest, WordsNameTheNodesThatHoldItUp) {
   EXPECT_EQ(call.words(), "arc 7");
   call.doubt(kFirst);
