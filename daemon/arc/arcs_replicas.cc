@@ -25,6 +25,13 @@ constexpr Duration kAskEvery = 3s;
 constexpr Duration kAskTimeout = 1s;
 constexpr Duration kRetirePause = 1s;
 constexpr int kSilenceTicks = 30;
+
+/// Only a leader and a candidate ask other members anything. For all others, pings tell who is down.
+bool awaits_answer(const Raft& raft, const Replica& member) {
+  if (raft.leads()) return !raft.live(member);
+  return raft.view().votes(raft.self()) && raft.view().votes(member) &&
+         raft.leaderless() * kRaftTick >= NodeNews::kLostAfter;
+}
 constexpr Duration kSuspectAfter = 2s;
 constexpr Duration kRollbackShownFor = std::chrono::hours(24);
 }  // namespace
@@ -296,9 +303,8 @@ void Arcs::tell_news() {
       if (!silent.contains(member.node)) continue;
       auto& known = members[member.node];
       health_.check(known.at);
-      // Nobody owes a message to a follower that the arc has dropped, so only a ping tells it who is down.
-      known.silent =
-          known.silent || (arc->leads() && !arc->raft->live(member)) || health_.silent_for(peer_of(member, known.at));
+      known.silent = known.silent || awaits_answer(*arc->raft, member) ||
+                     health_.silent_for(peer_of(member, known.at)) >= NodeNews::kLostAfter;
     }
   for (auto& line : news_.look(members, now)) news_log_.tell(line.warns, std::move(line.text));
   for (const auto& [node, lost] : news_.take_replaced()) hooks_.lost(node, lost.at, now - lost.since);
