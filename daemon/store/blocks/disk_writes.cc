@@ -18,19 +18,25 @@ bool is_quick_sync(Duration took) {
   return !is_slow_disk(took, Duration());
 }
 
-/// A busy process sees the end of a sync late. A timer beside the test shows by how much.
-awaitable<Result<Duration>> time_without_lag(Runtime& runtime, DiskWrites::Test test) {
+/// A sync seems longer to a process that waits for a CPU, and a timer beside it shows those waits. The thread
+/// that syncs may have waited as long again. Of the times that are then possible, this returns the nearest to `former`.
+awaitable<Result<Duration>> time_without_lag(Runtime& runtime, DiskWrites::Test test, Duration former) {
   auto due = runtime.now();
   Duration lag{};
   Runtime::TimerId timer{};
+  const auto add_lag = [&] {
+    if (const auto late = runtime.now() - due; late >= kLagTimerEvery) lag += late;
+  };
   const std::function<void()> tick = [&] {
-    lag = runtime.now() - std::exchange(due, runtime.now() + kLagTimerEvery);
+    add_lag();
+    due = runtime.now() + kLagTimerEvery;
     timer = runtime.schedule(due, tick);
   };
   tick();
   const AtEnd ended([&] { runtime.cancel(timer); });
   CO_TRY(const auto took, co_await test());
-  co_return std::max(took - std::max(lag, runtime.now() - due), std::min(took, kLagTimerEvery));
+  add_lag();
+  co_return std::clamp(former, lag > 0s ? std::max(took - 2 * lag, std::min(took, kLagTimerEvery)) : took, took);
 }
 
 }  // namespace
@@ -47,7 +53,7 @@ awaitable<void> DiskWrites::measure(Test test) {
   auto best = Duration::max();
   is_in_doubt_ = false;
   for (int tests = 0; tests < kTestsForRise && !is_quick_sync(best) && best > sync_time_ * 5 / 4; ++tests) {
-    const auto took = co_await time_without_lag(runtime_, test);
+    const auto took = co_await time_without_lag(runtime_, test, sync_time_);
     if (!took) {
       sync_time_ = {};
       co_return;

@@ -299,6 +299,19 @@ TEST_F(SickNode, WaitsForACpuDoNotCountAsSlowSyncs) {
   EXPECT_EQ(log_lines(leader(), "has a slow disk"), 0);
 }
 
+TEST_F(SickNode, WaitsForACpuDoNotHideASlowDisk) {
+  ring.disk(sick).options().latency.sync = 150ms;
+  ASSERT_EQ(change(), Errc::ok);
+  use_for(10s);
+  for (int turn = 0; turn < 200; ++turn) {
+    ring.host(sick).pause();
+    wait(200ms);
+    ring.host(sick).resume();
+    wait(5ms);
+  }
+  EXPECT_GE(status(sick).blocks().disks(0).recent_sync_microseconds(), 150'000U);
+}
+
 TEST_F(SickNode, ReadsLeaveASlowHolderAtOnceAndReturnToIt) {
   put(120);
   read_all();
