@@ -188,19 +188,22 @@ TEST_F(BrokenLink, HidesNoDirtyDataFromADiff) {
   EXPECT_EQ(std::ranges::count(found.value(), "file", &Difference::path), 1);
 }
 
+void stall_flush(Bed& bed) {
+  bed.set_dirsync();
+  ASSERT_EQ(Bed::pwrite(bed.far, bed.open_for_caching(bed.file), "222"), Errc::ok);
+  bed.network().options().refuse = [far = &bed.far.host()](const SimHost& from,
+                                                           const Request& request) -> Result<void> {
+    if (&from == far && request.header.has_transaction()) return Error{Errc::timed_out, "the request is lost"};
+    return {};
+  };
+}
+
 TEST(StalledFlush, HoldsUpOtherMountsAndSnapshotsFor10S) {
   for (const std::string waiter : {"read", "snapshot", "snapshot before the upgrade"}) {
     SCOPED_TRACE(waiter);
     const bool is_upgraded = !waiter.ends_with("upgrade");
-    const auto limit = is_upgraded ? 10s : 4s;
     Bed bed(is_upgraded ? RingWorldOptions{.arc_bits = 0} : RingWorldOptions{.arc_bits = 0, .level = 8});
-    bed.set_dirsync();
-    ASSERT_EQ(Bed::pwrite(bed.far, bed.open_for_caching(bed.file), "222"), Errc::ok);
-    bed.network().options().refuse = [far = &bed.far.host()](const SimHost& from,
-                                                             const Request& request) -> Result<void> {
-      if (&from == far && request.header.has_transaction()) return Error{Errc::timed_out, "the request is lost"};
-      return {};
-    };
+    stall_flush(bed);
     const auto took = bed.time_of([&] {
       if (waiter == "read")
         EXPECT_EQ(bed.read(bed.near), "111");
@@ -208,9 +211,25 @@ TEST(StalledFlush, HoldsUpOtherMountsAndSnapshotsFor10S) {
         EXPECT_TRUE(
             Bed::call(bed.near, [](FileSystem& files) { return take_snapshot(ring_client_of(files), kRootIno, "s"); }));
     });
-    EXPECT_GE(took, limit);
-    EXPECT_LT(took, limit + 2s + 100ms);
+    EXPECT_GE(took, 10s);
+    EXPECT_LT(took, 12s + 100ms);
   }
+}
+
+TEST(StalledFlush, IsGivenUpWithinOneRequestOfATakerOfVersion04) {
+  Bed bed({.arc_bits = 0, .level = 8});
+  stall_flush(bed);
+  const auto leader = bed.ring.endpoints().at(bed.ring.holders(0).at(0));
+  const auto flush = [&](std::uint64_t number) {
+    Request request;
+    request.header.mutable_cut()->set_number(number);
+    request.header.mutable_cut()->add_arcs(0);
+    request.header.mutable_cut()->set_milliseconds(40);
+    return answered(
+        Bed::call(bed.near, [&](FileSystem& files) { return ring_client_of(files).call(leader, request, 7s); }));
+  };
+  // After `busy` it begins anew. The mount's first seconds count as progress.
+  EXPECT_TRUE(flush(1) || flush(2));
 }
 
 }  // namespace
