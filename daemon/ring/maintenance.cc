@@ -419,8 +419,15 @@ awaitable<Ring::Merged> Ring::merge_position(Peers::Peer peer, Slot& slot) {
     co_return Merged::unreached;
   }
   const Position& owner = found->front();
-  if (!slot.state.member() || !between(slot.state.self().id, owner.id, slot.state.successor().id))
+  if (!slot.state.member()) co_return Merged::in_order;
+  if (const auto next = slot.state.successor(); !between(slot.state.self().id, owner.id, next.id)) {
+    // The peer's ring lacks our successor. Only the node before us there would gain by a merge, and it may never have
+    // heard of us.
+    const auto last = std::ranges::find(lookup.hops(), "owner", &Hop::outcome);
+    if (owner.id != next.id && next.node != node_ && last != lookup.hops().end())
+      std::ignore = co_await ask_ring_info(last->node, config_.call_timeout);
     co_return Merged::in_order;
+  }
   push(slot, {.kind = Notice::Kind::found, .position = owner});
   co_return Merged::found;
 }

@@ -326,6 +326,25 @@ TEST_P(RingProtocol, HalvesAreSeparatedAndHealed) {
   }
 }
 
+TEST_P(RingProtocol, RingsMergeAlthoughTheLastPositionOfEachHasJoinedWhileTheyWereApart) {
+  std::array order{0, 1, 2, 3, 4};
+  std::ranges::sort(order, {}, [](int n) { return position_id(Cluster::uuid(n), 0); });
+  Cluster cluster(seed(), 1);
+  cluster.create(order[0]);
+  for (const int n : {order[1], order[3]}) ASSERT_TRUE(cluster.join(n, order[0]));
+  ASSERT_TRUE(well(cluster));
+  const auto side = [&](const Endpoint& at) { return at == Cluster::at(order[3]) || at == Cluster::at(order[4]); };
+  cluster.network.link = [&](const Endpoint& from, const Endpoint& to) {
+    return side(from) == side(to) ? Link::up : Link::refused;
+  };
+  cluster.world.run_for(10s);
+  ASSERT_TRUE(cluster.join(order[2], order[1]));
+  ASSERT_TRUE(cluster.join(order[4], order[3]));
+  cluster.world.run_for(5s);
+  cluster.network.link = nullptr;
+  EXPECT_EQ(cluster.settle(120s), "");
+}
+
 TEST_P(RingProtocol, LossDelaysButDoesNotBreak) {
   Cluster cluster(seed(), 3);
   cluster.grow(8);
