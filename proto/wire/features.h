@@ -70,7 +70,6 @@ inline constexpr Feature kAppendedMark{9};    ///< A file's attributes say wheth
 
 inline constexpr Feature kRosterPlacement{9};  ///< The roster alone decides where arcs are, and who is evicted.
 inline constexpr Feature kRingTime{9};         ///< One wrong clock ends nothing early.
-inline constexpr Feature kRepeatedFlush{9};    ///< The taker of a snapshot asks again while mounts are flushing.
 }  // namespace feature
 
 constexpr bool supports(std::uint32_t level, Feature feature) {

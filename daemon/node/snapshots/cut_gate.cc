@@ -31,8 +31,8 @@ awaitable<Result<void>> CutGate::flush(wire::CutRequest request) {
   REACHED_IF(known_from > runtime_.now(), "snapshot waits for the mounts of a previous leader");
   // A mount whose link to this node has just broken needs longer than its lease to find a relay.
   RecallDeadline deadline{.silence = kRelayFoundWithin - kLeaseHold, .stall = kOneRequestStallMax};
-  // A sender that names no time asks again after `busy`. A mount may need that long to get around a sick node.
-  if (request.number() != 0 && request.milliseconds() == 0) deadline.stall = kFlushStallMax;
+  // A mount may need that long to get around a sick node.
+  if (request.repeats()) deadline.stall = kFlushStallMax;
   // A node that stops sends no number.
   const auto id = request.number() != 0 ? request.number() : runtime_.random();
   CO_TRY(const auto outcome, co_await flushes_.wait(id, known_from, deadline, kFlushTimeMax));

@@ -172,7 +172,8 @@ awaitable<Result<void>> SnapshotTaker::tell_all(const Leaders& leaders, wire::Cu
         cut.set_step(step);
         cut.set_number(number);
         *cut.mutable_arcs() = leaders[i].led();
-        if (step != wire::CutRequest::FLUSH) cut.set_milliseconds(wire::milliseconds_of(patience));
+        cut.set_milliseconds(wire::milliseconds_of(patience));
+        cut.set_repeats(step == wire::CutRequest::FLUSH);
         const auto at = endpoint_of(leaders[i].leader());
         auto reply = answered(co_await client_.call(at, request, timeout));
         auto repeats = step == wire::CutRequest::FLUSH ? kSnapshotWithin / kFlushTimeMax : 0;
