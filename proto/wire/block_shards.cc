@@ -53,7 +53,11 @@ boost::container::small_vector<Layout, 4> layouts_of(const BlockShards& block) {
 std::optional<StoredShard> StoredShard::parse(NodeIndex node, const wire::BucketsReply::Block& listed) {
   const auto shard = Shard::from_number(listed.shard());
   if (!shard || listed.length() > kBlockBytesMax) return std::nullopt;
-  return StoredShard{.node = node, .shard = *shard, .length = listed.length(), .is_sound = !listed.missing()};
+  return StoredShard{.node = node,
+                     .shard = *shard,
+                     .length = listed.length(),
+                     .is_sound = !listed.missing(),
+                     .is_being_put = listed.is_being_put()};
 }
 
 wire::Request inventory_request(const PlacementTable& table, NodeIndex node, std::string block) {

@@ -16,7 +16,8 @@ struct StoredShard {
   NodeIndex node = 0;
   Shard shard = {};
   std::uint32_t length = 0;
-  bool is_sound = true;  ///< Otherwise it is damaged, is on a failed disk, or is being changed.
+  bool is_sound = true;       ///< Otherwise it is damaged, is on a failed disk, or is being changed.
+  bool is_being_put = false;  ///< Its node is still sending the block to the other holders.
 
   /// Returns nothing if the node has listed a shard that no block has.
   static std::optional<StoredShard> parse(NodeIndex node, const wire::BucketsReply::Block& listed);

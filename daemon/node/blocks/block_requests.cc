@@ -301,7 +301,11 @@ awaitable<Result<Reply>> BlockService::buckets(wire::BucketsRequest request) {
     co_return reply;
   }
   CO_TRY(auto page, co_await store_.list(arc, wanted, request.after()));
-  for (auto& block : page.blocks) describe(std::move(block), *answer.add_blocks());
+  for (auto& block : page.blocks) {
+    auto& listed = *answer.add_blocks();
+    describe(std::move(block), listed);
+    listed.set_is_being_put(writer_.is_putting(listed.id()));
+  }
   answer.set_more(page.more);
   co_return reply;
 }

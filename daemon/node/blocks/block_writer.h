@@ -42,6 +42,7 @@ class BlockWriter {
 
   /// This node must be a holder in the block's bucket. A request that repeats a running one shares its work.
   awaitable<Outcome> put(TablePtr table, std::string block, Bytes contents, std::uint32_t crc);
+  bool is_putting(const std::string& block) const { return running_.contains(block); }
   /// Waits until each put that is acknowledged already has reached all its holders, or has reported those that missed
   /// it, but at most kStragglerWait.
   awaitable<void> wait_for_stragglers();

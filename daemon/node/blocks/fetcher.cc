@@ -82,6 +82,10 @@ awaitable<Result<void>> Fetcher::fetch_all(const Surveyor::Work& work, bool& mad
   while (comparison.has_answered(self) && !comparison.is_done()) {
     CO_TRY(auto blocks, co_await comparison.next());
     CO_TRY_VOID(co_await deleter_.sift(table, blocks));
+    // These would cross the link twice. The survey is repeated for as long as it finds a difference.
+    const auto in_flight = std::erase_if(
+        blocks, [](const BlockShards& block) { return std::ranges::any_of(block.shards, &StoredShard::is_being_put); });
+    REACHED_IF(in_flight > 0, "repair skips a block that is being put");
     std::vector<std::pair<const BlockShards*, ShardTransfer>> jobs;
     for (const auto& block : blocks)
       for (const auto& what : transfers_for(*table, comparison, block))

@@ -1,4 +1,5 @@
 // A link or a node is sick, and stays so.
+#include "daemon/node/blocks/block_service.h"
 #include "proto/base/at_once.h"
 #include "proto/rpc/health/relay.h"
 #include "tests/sim/cluster/cluster.h"
@@ -353,6 +354,18 @@ TEST_F(SickNode, FullLinksCarryEachBlockOnceAndRaiseNoAlarm) {
     expect_no_alarm();
     for (const auto* host : hosts) limit(*host, 0);
   }
+}
+
+TEST_F(SickNode, ASurveyFetchesNoBlockThatIsStillOnItsWay) {
+  for (const auto* host : ring.members()) limit(*host, kMegabit);
+  const auto survey = with_fields<wire::PlacementNews>("compare: 0");
+  const auto service = [&](Index node) { return const_cast<BlockService*>(ring.node(node)->block_service()); };
+  timed(32, [&](std::size_t) {
+    for (const auto node : order) service(node)->receive(survey);
+    return user.put_block(user.new_block(kRootIno), contents);
+  });
+  wait(30s);
+  for (const auto node : order) EXPECT_EQ(status(node).blocks().bytes_fetched(), 0U);
 }
 
 TEST_F(SickNode, NoBlockIsSentToANodeThatWouldRefuseItAsAFollower) {
