@@ -108,7 +108,8 @@ Handle Files::add(std::shared_ptr<InodeState> inode, CallNumber call, Access acc
 void Files::inherit(Memo memo) {
   const auto what = memo.head().handle();
   add(acquire(what.ino()), what, std::move(memo));
-  core_.inodes.find(what.ino())->is_inherited = true;
+  const auto inode = core_.inodes.find(what.ino());
+  inode->is_inherited = inode->may_have_shrunk = true;
 }
 
 void Files::skip_earlier_losses() {

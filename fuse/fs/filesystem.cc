@@ -288,6 +288,7 @@ std::optional<FileSystem::OpenState> FileSystem::open_state(Ino ino) const {
       .version = version,
       .size = inode->writing.unsent().owes() ? inode->shown_size() : inode->attr.size(),
       .has_changed = inode->pages.recalls() > 0 || inode->pages.version() != version,
+      .may_have_shrunk = inode->may_have_shrunk,
       .has_locks = !inode->locks.none(),
       .has_lapsed_pages = inode->pages.retained() != 0 || (lease != 0 && !client.holds(client.arc_of_ino(ino), lease)),
       .has_lock_delegation = inode->locks.kept() != nullptr && !inode->locks.keeps_only_shared(),

@@ -107,8 +107,9 @@ class FileSystem {
   awaitable<Result<void>> check_usable(Handle handle);
   struct OpenState {
     std::uint64_t version = 0;
-    std::uint64_t size = 0;    ///< Dirty data counts once it is acknowledged.
-    bool has_changed = false;  ///< Another mount may have changed it since it was opened.
+    std::uint64_t size = 0;        ///< Dirty data counts once it is acknowledged.
+    bool has_changed = false;      ///< Another mount may have changed it since it was opened.
+    bool may_have_shrunk = false;  ///< The same, to a smaller size.
     bool has_locks = false;
     bool has_lapsed_pages = false;     ///< The kernel may have pages whose lease has run out.
     bool has_lock_delegation = false;  ///< No other mount gets a lock before the kernel has dropped its pages.

@@ -10,6 +10,7 @@
 #include <cstring>
 #include <filesystem>
 #include <system_error>
+#include <tuple>
 
 #include "fuse/mount/caller/system_call.h"
 #include "proto/base/at_end.h"
@@ -41,10 +42,10 @@ std::optional<std::uint64_t> size_at(int base, const std::string& path, const Fi
 }
 
 /// The mount may have been moved, be left only as a bind mount, or lie below another one.
-int open_mount_point(const std::string& device) {
+int open_mount_point(const std::string& device, int flags) {
   for (const auto& mount : read_mount_table())
     if (mount.device == device && cached_status(AT_FDCWD, mount.point, AT_NO_AUTOMOUNT, device))
-      if (const int top = open(mount.point.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); top >= 0) return top;
+      if (const int top = open(mount.point.c_str(), flags | O_DIRECTORY | O_CLOEXEC); top >= 0) return top;
   return -1;
 }
 
@@ -75,13 +76,26 @@ std::optional<std::uint64_t> kernel_size(const std::string& path, const FileId& 
 }
 
 std::optional<std::uint64_t> kernel_size(const FileHandle& handle, const FileId& file, Freshness freshness) {
-  const int top = open_mount_point(file.device);
+  const int top = open_mount_point(file.device, O_RDONLY);
   if (top < 0) return std::nullopt;
   const int opened = open_by_handle(top, handle);
   close(top);
   if (opened < 0) return std::nullopt;
   const AtEnd closing([opened] { close(opened); });
   return size_at(opened, "", file, freshness);
+}
+
+std::optional<std::uint64_t> kernel_size_by_alias(const std::string& alias, const FileId& file, Freshness freshness) {
+  const int top = open_mount_point(file.device, O_PATH);
+  if (top < 0) return std::nullopt;
+  const AtEnd closing([top] { close(top); });
+  const int opened = openat(top, alias.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC);
+  if (opened < 0) return std::nullopt;
+  const auto size = size_at(opened, "", file, freshness);
+  close(opened);
+  // This second lookup fails, so the kernel drops the dentry, which would keep an unlinked file in use.
+  std::ignore = cached_status(top, alias, AT_SYMLINK_NOFOLLOW, file.device);
+  return size;
 }
 
 }  // namespace chordfs::mount

@@ -1,6 +1,7 @@
 #pragma once
-// The mount reaches an inode in its own kernel through a descriptor of the calling thread, /proc/TID/fd/N, or else by
-// its file handle. These functions are not for the event loop: they may wait for this mount.
+// The mount reaches an inode in its own kernel through a descriptor of the calling thread, /proc/TID/fd/N, by its file
+// handle, or by an alias (kernel/inode_aliases.h). These functions are not for the event loop: they may wait for this
+// mount.
 
 #include <sys/types.h>
 
@@ -29,5 +30,7 @@ std::string find_descriptor(pid_t thread, const FileId& file);
 std::optional<std::uint64_t> kernel_size(const std::string& path, const FileId& file, Freshness freshness);
 /// Does the same by open_by_handle_at(2), which needs CAP_DAC_READ_SEARCH and a mount point in this namespace.
 std::optional<std::uint64_t> kernel_size(const FileHandle& handle, const FileId& file, Freshness freshness);
+/// Does the same by a lookup below such a mount point. It needs search permission, and waits for changes there.
+std::optional<std::uint64_t> kernel_size_by_alias(const std::string& alias, const FileId& file, Freshness freshness);
 
 }  // namespace chordfs::mount

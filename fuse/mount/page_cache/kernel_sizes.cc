@@ -8,6 +8,7 @@
 
 #include "fuse/mount/caller/rights.h"
 #include "fuse/mount/kernel/attributes.h"
+#include "proto/base/at_end.h"
 
 namespace chordfs::mount {
 
@@ -20,13 +21,8 @@ struct KernelSizes::Probe {
   FileId file;
   pid_t thread = 0;
   std::string descriptor = {};
-  std::optional<FileHandle> handle = {};  ///< It is used if no descriptor leads to the file.
+  bool has_no_descriptor = false;
   std::optional<std::uint64_t> size = {};
-
-  void look(Freshness freshness) {
-    if (!handle && descriptor.empty()) descriptor = find_descriptor(thread, file);
-    size = handle ? kernel_size(*handle, file, freshness) : kernel_size(descriptor, file, freshness);
-  }
 };
 
 void KernelSizes::start(std::string device) {
@@ -56,57 +52,76 @@ bool KernelSizes::has_only_grown(const wire::Attr& attr) {
 awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_dropped) {
   co_await raise(ino, were_pages_dropped);
   const auto file = files_.open_state(ino);
-  if (file && (were_pages_dropped || file->has_changed || is_restarted_) && needs_check(ino, *file, thread))
-    co_await lower(ino, thread);
+  if (!file || !(were_pages_dropped || file->has_changed || is_restarted_) || !needs_check(ino, *file)) co_return;
+  const bool is_lowered = co_await lower(ino, thread);
+  if (const auto now = files_.open_state(ino); !is_lowered && now && now->may_have_shrunk)
+    uncorrected_.insert(ino);
+  else
+    uncorrected_.erase(ino);
 }
 
-bool KernelSizes::needs_check(Ino ino, const FileSystem::OpenState& file, pid_t thread) {
-  if (device_.empty()) return false;
-  const auto* last = checks_.find(ino);
-  return last == nullptr || last->generation != file.generation || last->failed_for.value_or(thread) != thread;
+Result<void> KernelSizes::check_short_read(Ino ino) {
+  const auto file = uncorrected_.contains(ino) ? files_.open_state(ino) : std::nullopt;
+  if (!file || !file->has_locks || !needs_check(ino, *file)) return {};
+  if (!std::exchange(has_warned_, true))
+    spdlog::warn(
+        "reading the end of inode {:x} under a lock fails: another host may have truncated it, and this process cannot "
+        "correct the kernel's size. Close the file everywhere on this mount and open it again. To avoid this, let the "
+        "mount's user enter the mount point, or mount with -o direct_io",
+        ino);
+  return {Errc::io_error, "the kernel's size of the file may be too large"};
 }
 
-void KernelSizes::warn_of_unreachable(Ino ino) {
-  if (std::exchange(has_warned_, true)) return;
-  spdlog::warn(
-      "cannot correct the kernel's size of inode {:x} for a lock holder that /proc does not show, so it may read zeros "
-      "after another host's truncation. Give the mount CAP_DAC_READ_SEARCH, or mount with -o direct_io",
-      ino);
+void KernelSizes::closed(Ino ino) {
+  checks_.erase(ino);
+  uncorrected_.erase(ino);
+}
+
+bool KernelSizes::needs_check(Ino ino, const FileSystem::OpenState& file) {
+  const auto* checked = checks_.find(ino);
+  return !device_.empty() && (checked == nullptr || *checked != file.generation);
 }
 
 awaitable<Result<void>> KernelSizes::fetch(Ino ino, std::shared_ptr<Probe> probe, Freshness freshness) {
-  const auto look = [=] { probe->look(freshness); };
-  co_await invalidator_.call(look);
-  if (probe->size || probe->handle || !may_open_by_handle_) co_return Result<void>();
-  CO_TRY(const auto attr, co_await files_.get_attributes(ino));
-  probe->handle = {ino, generation_of(attr)};
-  co_await invalidator_.call(look);
+  if (!probe->has_no_descriptor) {
+    co_await invalidator_.call([=] {
+      if (probe->descriptor.empty()) probe->descriptor = find_descriptor(probe->thread, probe->file);
+      probe->size = kernel_size(probe->descriptor, probe->file, freshness);
+    });
+    if (probe->size) co_return Result<void>();
+    probe->has_no_descriptor = true;
+  }
+  if (may_open_by_handle_) {
+    CO_TRY(const auto attr, co_await files_.get_attributes(ino));
+    const FileHandle handle{ino, generation_of(attr)};
+    co_await invalidator_.call([=] { probe->size = kernel_size(handle, probe->file, freshness); });
+    if (probe->size) co_return Result<void>();
+  }
+  const auto alias = aliases_.add(ino);
+  const AtEnd end([&] { aliases_.take(alias); });
+  co_await invalidator_.call([=] { probe->size = kernel_size_by_alias(alias, probe->file, freshness); });
   co_return Result<void>();
 }
 
-awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
+awaitable<bool> KernelSizes::lower(Ino ino, pid_t thread) {
   const auto turn = co_await fetches_.acquire();
   // A raise in flight may have the size from before the truncation.
   co_await invalidator_.wait_for_raise(ino);
   auto file = files_.open_state(ino);
-  if (!file || !needs_check(ino, *file, thread)) co_return;
+  if (!file || !needs_check(ino, *file)) co_return true;
   // The other thread shares this, because the call may be cancelled.
   const auto probe = std::make_shared<Probe>(FileId{device_, files_.st_ino_of(ino)}, thread);
-  for (int attempt = 0; file && attempt <= kFetchAttempts; ++attempt) {
+  for (int attempt = 0; attempt <= kFetchAttempts; ++attempt) {
     const auto generation = file->generation;
-    if (!co_await fetch(ino, probe, attempt == 0 ? Freshness::cached : Freshness::revalidated)) co_return;
+    if (!co_await fetch(ino, probe, attempt == 0 ? Freshness::cached : Freshness::revalidated)) break;
     file = files_.open_state(ino);
     const auto size = probe->size;
-    if (file && !size && probe->descriptor.empty()) {
-      warn_of_unreachable(ino);
-      // With a handle a request may have failed, which may succeed at the next lock.
-      if (!probe->handle) checks_.put(ino, {generation, thread});
-    }
-    if (!file || !size) co_return;
+    if (!file || !size) break;
     if (*size > file->size) continue;
-    checks_.put(ino, {generation});
-    co_return;
+    checks_.put(ino, generation);
+    co_return true;
   }
+  co_return false;
 }
 
 }  // namespace chordfs::mount

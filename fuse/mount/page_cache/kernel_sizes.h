@@ -8,18 +8,19 @@
 //   so: the fetch would wait for the read's page, and zero its tail when the program's next write may be using it.
 //
 // Owner: Operations. Thread: the Runtime's.
-// Limits: to lower a size, /proc must show the caller's descriptor, or the mount needs CAP_DAC_READ_SEARCH.
+// Limits: to lower a size, /proc must show the caller's descriptor, or the mount must be able to enter its mount point.
 
 #include <sys/types.h>
 
 #include <array>
 #include <cstdint>
 #include <memory>
-#include <optional>
+#include <set>
 #include <string>
 
 #include "fuse/fs/filesystem.h"
 #include "fuse/mount/caller/descriptors.h"
+#include "fuse/mount/kernel/inode_aliases.h"
 #include "fuse/mount/page_cache/direct_reads.h"
 #include "fuse/mount/page_cache/invalidator.h"
 
@@ -33,16 +34,19 @@ class KernelSizes {
 
   /// `device` is the mount's "MAJOR:MINOR".
   void start(std::string device);
+  InodeAliases& aliases() { return aliases_; }
   /// Raises the kernel's size of a file that other mounts are changing to the one that this mount knows.
   awaitable<void> raise(Ino ino, bool were_pages_dropped);
   /// Raises or lowers the size for a thread that is about to get a lock. Its call must keep no page locked.
   awaitable<void> correct(Ino ino, pid_t thread, bool were_pages_dropped);
+  /// Fails if the kernel could show a lock holder the padding of a short read, because its size was not lowered.
+  Result<void> check_short_read(Ino ino);
   /// The kernel gets these attributes.
   void note_reply(const wire::Attr& attr) { replied_.put(attr.ino(), summary_of(attr)); }
   /// A raise makes the kernel ignore the reply, which it needs for a smaller size and for its permission checks.
   bool has_only_grown(const wire::Attr& attr);
   /// The file has no handle left.
-  void closed(Ino ino) { checks_.erase(ino); }
+  void closed(Ino ino);
 
  private:
   static constexpr std::size_t kFilesMax = 1024;
@@ -53,18 +57,13 @@ class KernelSizes {
     std::uint64_t size = 0;
     std::array<std::uint32_t, 3> permissions{};
   };
-  /// The last attempt to lower a file's size.
-  struct Check {
-    std::uint64_t generation = 0;
-    std::optional<pid_t> failed_for = {};  ///< /proc shows no descriptor of this thread. Another may have one.
-  };
   static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
 
-  bool needs_check(Ino ino, const FileSystem::OpenState& file, pid_t thread);
-  /// Has the probe find the kernel's size, by a file handle if no descriptor leads to the file.
+  bool needs_check(Ino ino, const FileSystem::OpenState& file);
+  /// Has the probe find the kernel's size, by a file handle or an alias if no descriptor leads to the file.
   awaitable<Result<void>> fetch(Ino ino, std::shared_ptr<Probe> probe, Freshness freshness);
-  void warn_of_unreachable(Ino ino);
-  awaitable<void> lower(Ino ino, pid_t thread);
+  /// Returns false if the kernel's size may still be too large.
+  awaitable<bool> lower(Ino ino, pid_t thread);
 
   FileSystem& files_;
   Invalidator& invalidator_;
@@ -72,10 +71,12 @@ class KernelSizes {
   const bool is_restarted_;
   std::string device_;
   bool may_open_by_handle_ = false, has_warned_ = false;
+  InodeAliases aliases_{files_.client().runtime()};
   Semaphore fetches_{kFetchesMax};
   Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.
   Lru<Ino, Summary> replied_{kFilesMax};
-  Lru<Ino, Check> checks_{kFilesMax};
+  Lru<Ino, std::uint64_t> checks_{kFilesMax};  ///< The kernel's size was not too large in these generations.
+  std::set<Ino> uncorrected_;  ///< These files have shrunk, and their last lock could not lower the size.
 };
 
 }  // namespace chordfs::mount

@@ -29,6 +29,8 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
     bytes = co_await files_.read(info.fh, offset, size);
   }
   if (!bytes) co_return request.fail(bytes.error());
+  if (bytes->size() < size && to == Destination::page_cache)
+    if (const auto safe = sizes_.check_short_read(ino); !safe) co_return request.fail(safe.error());
   if (bytes->size() < size && locked.is_crossed() && !co_await locked.prepare_short_reply())
     co_return request.finish(EAGAIN);
   // It is not known whether the kernel would still take these bytes, and the twins have to match its pages.

@@ -41,7 +41,16 @@ void Operations::fail_lookup(Request& request, const KernelInodes::KnownName& na
   request.directory_entry(ino, generation);
 }
 
+awaitable<void> Operations::lookup_alias(Request request, Ino ino) {
+  // ENOENT would leave a negative dentry.
+  if (ino == 0) co_return request.finish(EPERM);
+  request.forget_name();
+  request.entry(co_await files_.get_attributes(ino));
+}
+
 awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
+  if (auto& aliases = sizes_.aliases(); aliases.is_alias(name))
+    co_return co_await lookup_alias(std::move(request), aliases.take(name));
   if (looked_up_in_.insert(dir).second && looked_up_in_.size() > kLookedUpInMax) looked_up_in_ = {dir};
   if (dir == subtree_.top() && name == "..") name = ".";
   auto attr = co_await files_.lookup(dir, name);

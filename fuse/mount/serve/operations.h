@@ -145,6 +145,7 @@ class Operations {
   Caller caller_of(const Request& request);
   /// Returns the caller's user, perhaps as it was a moment ago. No permission may rest on that.
   uid_t recent_uid(const Request& request);
+  awaitable<void> lookup_alias(Request request, Ino ino);
   void fail_lookup(Request& request, const KernelInodes::KnownName& name, const Error& error);
   awaitable<void> write_back(Request request, Ino ino, Handle handle, std::uint64_t offset, Bytes pages);
 

@@ -189,6 +189,19 @@ def a_lock_finds_a_truncation_that_an_earlier_worker_has_missed():
     a_lock_finds_a_truncation(restart)
 
 
+def an_uncorrected_size_gives_errors():
+    write("file", b"old")
+    fd, others = opened("file", os.O_RDWR), opened(other("file"), os.O_RDWR)
+    for size, expected in (5, b"old\0\0"), (2, "EIO"):
+        fcntl.flock(others, fcntl.LOCK_EX)
+        os.ftruncate(others, size)
+        fcntl.flock(others, fcntl.LOCK_UN)
+        fcntl.flock(fd, fcntl.LOCK_SH)
+        assert attempt(os.pread, fd, 9, 0) == expected
+        fcntl.flock(fd, fcntl.LOCK_UN)
+    assert b"-o direct_io" in read(log)
+
+
 def handles_outlast_the_worker():
     write("file", b"old")
     write_only = opened("file", os.O_WRONLY)

@@ -89,5 +89,10 @@ in_container below_systemd ./systemd '"$@"; exit' directory_changes_are_cached
 in_container alone sh 'exec "$@"' directory_changes_are_cached
 step "write-back is on, except in a container whose end would kill the mount"
 in_container outsider sh 'exec "$@"' a_lock_finds_a_truncation
+in_container unprivileged sh 'exec setpriv --bounding-set -dac_read_search "$@"' a_lock_finds_a_truncation
 step "a lock corrects the kernel's size for a program that /proc does not show"
+chown 1:1 "$(at other)/top"
+chmod 700 "$(at other)/top"
+in_container locked_out sh 'exec setpriv --bounding-set -dac_read_search,-dac_override "$@"' an_uncorrected_size_gives_errors
+step "where the mount cannot correct it, the holder gets an error and no zeros"
 finish

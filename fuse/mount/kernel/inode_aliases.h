@@ -1,0 +1,36 @@
+#pragma once
+// InodeAliases lets the mount's own threads open an inode by its number, without the capability that
+// open_by_handle_at(2) needs. An alias is a random name that leads to the inode from any directory, for one lookup.
+// Owner: KernelSizes. Thread: the Runtime's.
+
+#include <fmt/format.h>
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "fuse/fs/ino.h"
+#include "proto/base/runtime.h"
+
+namespace chordfs::mount {
+
+class InodeAliases {
+ public:
+  explicit InodeAliases(Runtime& runtime)
+      : prefix_(fmt::format(".chordfs-{:016x}{:016x}-", runtime.random(), runtime.random())) {}
+
+  std::string add(Ino ino) { return unused_.emplace(prefix_ + std::to_string(++added_), ino).first->first; }
+  bool is_alias(const std::string& name) const { return name.starts_with(prefix_); }
+  /// Returns 0 if the alias has been taken before.
+  Ino take(const std::string& alias) {
+    const auto entry = unused_.extract(alias);
+    return entry ? entry.mapped() : 0;
+  }
+
+ private:
+  const std::string prefix_;
+  std::uint64_t added_ = 0;
+  std::map<std::string, Ino> unused_;
+};
+
+}  // namespace chordfs::mount
