@@ -109,7 +109,8 @@ void Files::inherit(Memo memo) {
   const auto what = memo.head().handle();
   add(acquire(what.ino()), what, std::move(memo));
   const auto inode = core_.inodes.find(what.ino());
-  inode->is_inherited = inode->may_have_shrunk = true;
+  inode->is_inherited = true;
+  inode->shrunk_in = inode->generation;
 }
 
 void Files::skip_earlier_losses() {

@@ -288,13 +288,14 @@ std::optional<FileSystem::OpenState> FileSystem::open_state(Ino ino) const {
       .version = version,
       .size = inode->writing.unsent().owes() ? inode->shown_size() : inode->attr.size(),
       .has_changed = inode->pages.recalls() > 0 || inode->pages.version() != version,
-      .may_have_shrunk = inode->may_have_shrunk,
       .has_locks = !inode->locks.none(),
+      .grants_locks = inode->locks.kept() != nullptr,
       .has_lapsed_pages = inode->pages.retained() != 0 || (lease != 0 && !client.holds(client.arc_of_ino(ino), lease)),
       .has_lock_delegation = inode->locks.kept() != nullptr && !inode->locks.keeps_only_shared(),
       .is_writable = inode->write_handles > 0,
       .mode = inode->writing.unsent().attributes() ? inode->writing.shown(inode->attr).mode() : inode->attr.mode(),
-      .generation = inode->generation};
+      .generation = inode->generation,
+      .shrunk_in = inode->shrunk_in};
 }
 awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
                                           Source source, const PageChanges* changes) {

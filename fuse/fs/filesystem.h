@@ -107,15 +107,16 @@ class FileSystem {
   awaitable<Result<void>> check_usable(Handle handle);
   struct OpenState {
     std::uint64_t version = 0;
-    std::uint64_t size = 0;        ///< Dirty data counts once it is acknowledged.
-    bool has_changed = false;      ///< Another mount may have changed it since it was opened.
-    bool may_have_shrunk = false;  ///< The same, to a smaller size.
+    std::uint64_t size = 0;    ///< Dirty data counts once it is acknowledged.
+    bool has_changed = false;  ///< Another mount may have changed it since it was opened.
     bool has_locks = false;
+    bool grants_locks = false;  ///< The arc has delegated exclusive or shared locks, so a grant fetches no attributes.
     bool has_lapsed_pages = false;     ///< The kernel may have pages whose lease has run out.
     bool has_lock_delegation = false;  ///< No other mount gets a lock before the kernel has dropped its pages.
     bool is_writable = false;
     std::uint32_t mode = 0;
     std::uint64_t generation = 0;  ///< This grows whenever another mount may have changed the file.
+    std::uint64_t shrunk_in = 0;   ///< It may last have become smaller in this generation. 0: never.
   };
   /// Returns nothing unless the file is open on this mount.
   std::optional<OpenState> open_state(Ino ino) const;

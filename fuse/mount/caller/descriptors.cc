@@ -41,12 +41,24 @@ std::optional<std::uint64_t> size_at(int base, const std::string& path, const Fi
   return status && status->stx_ino == file.ino ? std::optional<std::uint64_t>(status->stx_size) : std::nullopt;
 }
 
-/// The mount may have been moved, be left only as a bind mount, or lie below another one.
-int open_mount_point(const std::string& device, int flags) {
-  for (const auto& mount : read_mount_table())
-    if (mount.device == device && cached_status(AT_FDCWD, mount.point, AT_NO_AUTOMOUNT, device))
-      if (const int top = open(mount.point.c_str(), flags | O_DIRECTORY | O_CLOEXEC); top >= 0) return top;
-  return -1;
+/// The mount may have been moved, be left only as a bind mount, or lie below another one. So this tries each of its
+/// mount points, until `size_below` returns a size for the descriptor of one.
+std::optional<std::uint64_t> try_mount_points(const std::string& device, int flags, const auto& size_below) {
+  for (const auto& mount : read_mount_table()) {
+    if (mount.device != device || !cached_status(AT_FDCWD, mount.point, AT_NO_AUTOMOUNT, device)) continue;
+    const int top = open(mount.point.c_str(), flags | O_DIRECTORY | O_CLOEXEC);
+    if (top < 0) continue;
+    const AtEnd closing([top] { close(top); });
+    if (const auto size = size_below(top)) return size;
+  }
+  return std::nullopt;
+}
+
+/// This closes `opened`, which is negative if the open has failed.
+std::optional<std::uint64_t> size_of_opened(int opened, const FileId& file, Freshness freshness) {
+  if (opened < 0) return std::nullopt;
+  const AtEnd closing([opened] { close(opened); });
+  return size_at(opened, "", file, freshness);
 }
 
 int open_by_handle(int top, const FileHandle& handle) {
@@ -76,26 +88,17 @@ std::optional<std::uint64_t> kernel_size(const std::string& path, const FileId& 
 }
 
 std::optional<std::uint64_t> kernel_size(const FileHandle& handle, const FileId& file, Freshness freshness) {
-  const int top = open_mount_point(file.device, O_RDONLY);
-  if (top < 0) return std::nullopt;
-  const int opened = open_by_handle(top, handle);
-  close(top);
-  if (opened < 0) return std::nullopt;
-  const AtEnd closing([opened] { close(opened); });
-  return size_at(opened, "", file, freshness);
+  return try_mount_points(file.device, O_RDONLY,
+                          [&](int top) { return size_of_opened(open_by_handle(top, handle), file, freshness); });
 }
 
 std::optional<std::uint64_t> kernel_size_by_alias(const std::string& alias, const FileId& file, Freshness freshness) {
-  const int top = open_mount_point(file.device, O_PATH);
-  if (top < 0) return std::nullopt;
-  const AtEnd closing([top] { close(top); });
-  const int opened = openat(top, alias.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC);
-  if (opened < 0) return std::nullopt;
-  const auto size = size_at(opened, "", file, freshness);
-  close(opened);
-  // This second lookup fails, so the kernel drops the dentry, which would keep an unlinked file in use.
-  std::ignore = cached_status(top, alias, AT_SYMLINK_NOFOLLOW, file.device);
-  return size;
+  return try_mount_points(file.device, O_PATH, [&](int top) {
+    const auto size = size_of_opened(openat(top, alias.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC), file, freshness);
+    // This second lookup fails, so the kernel drops the dentry, which would keep an unlinked file in use.
+    std::ignore = cached_status(top, alias, AT_SYMLINK_NOFOLLOW, file.device);
+    return size;
+  });
 }
 
 }  // namespace chordfs::mount

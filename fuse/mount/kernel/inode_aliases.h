@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include <cstdint>
 #include <map>
 #include <string>
 
@@ -16,10 +15,10 @@ namespace chordfs::mount {
 
 class InodeAliases {
  public:
-  explicit InodeAliases(Runtime& runtime)
-      : prefix_(fmt::format(".chordfs-{:016x}{:016x}-", runtime.random(), runtime.random())) {}
+  explicit InodeAliases(Runtime& runtime) : runtime_(runtime), prefix_(".chordfs-" + random_text()) {}
 
-  std::string add(Ino ino) { return unused_.emplace(prefix_ + std::to_string(++added_), ino).first->first; }
+  /// Before Linux 6.10, inotify shows a used alias to other users. So none follows from an earlier one.
+  std::string add(Ino ino) { return unused_.emplace(prefix_ + random_text(), ino).first->first; }
   bool is_alias(const std::string& name) const { return name.starts_with(prefix_); }
   /// Returns 0 if the alias has been taken before.
   Ino take(const std::string& alias) {
@@ -28,8 +27,10 @@ class InodeAliases {
   }
 
  private:
+  std::string random_text() { return fmt::format("{:016x}{:016x}", runtime_.random(), runtime_.random()); }
+
+  Runtime& runtime_;
   const std::string prefix_;
-  std::uint64_t added_ = 0;
   std::map<std::string, Ino> unused_;
 };
 

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 #include "fuse/mount/caller/rights.h"
@@ -50,24 +51,26 @@ bool KernelSizes::has_only_grown(const wire::Attr& attr) {
 }
 
 awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_dropped) {
+  auto file = files_.open_state(ino);
+  if (file && file->grants_locks && file->has_changed) std::ignore = co_await files_.get_attributes(ino);
   co_await raise(ino, were_pages_dropped);
-  const auto file = files_.open_state(ino);
+  file = files_.open_state(ino);
   if (!file || !(were_pages_dropped || file->has_changed || is_restarted_) || !needs_check(ino, *file)) co_return;
-  const bool is_lowered = co_await lower(ino, thread);
-  if (const auto now = files_.open_state(ino); !is_lowered && now && now->may_have_shrunk)
-    uncorrected_.insert(ino);
-  else
+  if (co_await lower(ino, thread) || !files_.open_state(ino))
     uncorrected_.erase(ino);
+  else
+    uncorrected_.insert(ino);
 }
 
 Result<void> KernelSizes::check_short_read(Ino ino) {
   const auto file = uncorrected_.contains(ino) ? files_.open_state(ino) : std::nullopt;
-  if (!file || !file->has_locks || !needs_check(ino, *file)) return {};
+  if (!file || !file->has_locks) return {};
+  if (const auto* checked = checks_.find(ino); file->shrunk_in <= (checked != nullptr ? *checked : 0)) return {};
   if (!std::exchange(has_warned_, true))
     spdlog::warn(
-        "reading the end of inode {:x} under a lock fails: another host may have truncated it, and this process cannot "
-        "correct the kernel's size. Close the file everywhere on this mount and open it again. To avoid this, let the "
-        "mount's user enter the mount point, or mount with -o direct_io",
+        "reading the end of inode {:x} under a lock fails: another host may have truncated it, and this process could "
+        "not reach it through the mount point to correct the kernel's size. After an outage, lock the file again. "
+        "Otherwise let the mount's user enter the mount point, or mount with -o direct_io",
         ino);
   return {Errc::io_error, "the kernel's size of the file may be too large"};
 }
@@ -84,6 +87,7 @@ bool KernelSizes::needs_check(Ino ino, const FileSystem::OpenState& file) {
 
 awaitable<Result<void>> KernelSizes::fetch(Ino ino, std::shared_ptr<Probe> probe, Freshness freshness) {
   if (!probe->has_no_descriptor) {
+    const auto turn = co_await fetches_by_descriptor_.acquire();
     co_await invalidator_.call([=] {
       if (probe->descriptor.empty()) probe->descriptor = find_descriptor(probe->thread, probe->file);
       probe->size = kernel_size(probe->descriptor, probe->file, freshness);
@@ -91,6 +95,7 @@ awaitable<Result<void>> KernelSizes::fetch(Ino ino, std::shared_ptr<Probe> probe
     if (probe->size) co_return Result<void>();
     probe->has_no_descriptor = true;
   }
+  const auto turn = co_await fetches_by_mount_point_.acquire();
   if (may_open_by_handle_) {
     CO_TRY(const auto attr, co_await files_.get_attributes(ino));
     const FileHandle handle{ino, generation_of(attr)};
@@ -104,7 +109,6 @@ awaitable<Result<void>> KernelSizes::fetch(Ino ino, std::shared_ptr<Probe> probe
 }
 
 awaitable<bool> KernelSizes::lower(Ino ino, pid_t thread) {
-  const auto turn = co_await fetches_.acquire();
   // A raise in flight may have the size from before the truncation.
   co_await invalidator_.wait_for_raise(ino);
   auto file = files_.open_state(ino);

@@ -51,7 +51,7 @@ class KernelSizes {
  private:
   static constexpr std::size_t kFilesMax = 1024;
   /// Each takes one of the Invalidator's threads, and the reply that it waits for may need another.
-  static constexpr std::size_t kFetchesMax = kInvalidatorThreads / 4;
+  static constexpr std::size_t kFetchesMax = kInvalidatorThreads / 8;
   struct Probe;
   struct Summary {
     std::uint64_t size = 0;
@@ -72,11 +72,12 @@ class KernelSizes {
   std::string device_;
   bool may_open_by_handle_ = false, has_warned_ = false;
   InodeAliases aliases_{files_.client().runtime()};
-  Semaphore fetches_{kFetchesMax};
+  /// The second kind also waits for the top directory, and must not hold up the first.
+  Semaphore fetches_by_descriptor_{kFetchesMax}, fetches_by_mount_point_{kFetchesMax};
   Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.
   Lru<Ino, Summary> replied_{kFilesMax};
   Lru<Ino, std::uint64_t> checks_{kFilesMax};  ///< The kernel's size was not too large in these generations.
-  std::set<Ino> uncorrected_;  ///< These files have shrunk, and their last lock could not lower the size.
+  std::set<Ino> uncorrected_;                  ///< The last lock of each could not check the size.
 };
 
 }  // namespace chordfs::mount

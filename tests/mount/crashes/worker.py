@@ -178,11 +178,14 @@ def fenced_descriptors_fail():
 def a_lock_finds_a_truncation(meanwhile=lambda: None):
     write("file", b"old contents")
     fd = opened("file", os.O_RDWR)
-    os.truncate(other("file"), 3)
-    meanwhile()
-    fcntl.flock(fd, fcntl.LOCK_SH)
-    # FIONREAD tells the size that the kernel has, without a request.
-    assert struct.unpack("i", fcntl.ioctl(fd, termios.FIONREAD, bytes(4))) == (3,)
+    # The mount grants the later locks by itself.
+    for size in 9, 6, 3:
+        os.truncate(other("file"), size)
+        meanwhile()
+        fcntl.flock(fd, fcntl.LOCK_SH)
+        # FIONREAD tells the size that the kernel has, without a request.
+        assert struct.unpack("i", fcntl.ioctl(fd, termios.FIONREAD, bytes(4))) == (size,)
+        fcntl.flock(fd, fcntl.LOCK_UN)
 
 
 def a_lock_finds_a_truncation_that_an_earlier_worker_has_missed():
