@@ -216,7 +216,19 @@ void Invalidator::forget_attributes(Ino ino) {
   if (ending_) return;
   if (const auto file = files_.find(ino); file != files_.end())
     for (auto& range : file->second.locked) range.skipped = true;
+  note_notification(ino);
   kernel_.forget(ino);
+}
+
+void Invalidator::watch(Ino ino) {
+  const auto file = files_.find(ino);
+  const bool is_crossing = file != files_.end() &&
+                           (!file->second.drops.empty() || std::ranges::any_of(file->second.locked, &Range::skipped));
+  watched_[ino] = is_crossing || later_.contains(ino) || raises_.contains(ino);
+}
+
+void Invalidator::note_notification(Ino ino) {
+  if (const auto watched = watched_.find(ino); watched != watched_.end()) watched->second = true;
 }
 
 void Invalidator::drop_pages_later(Ino ino) {
@@ -233,6 +245,7 @@ void Invalidator::begin_background_drop(Ino ino) {
     if (std::exchange(drops.once_more, false) && !ending_) begin_background_drop(ino);
     if (drops.jobs.empty()) later_.erase(ino);
   };
+  note_notification(ino);
   later_[ino].jobs.push_back(enqueue([this, ino] { kernel_.drop(ino, 0, 0); }, on_done));
 }
 
@@ -254,6 +267,7 @@ awaitable<void> Invalidator::settle(Ino ino) {
 
 awaitable<void> Invalidator::raise_size(Ino ino, std::uint64_t size) {
   if (ending_) co_return;
+  note_notification(ino);
   // Each job may block a thread for as long as the last page is locked.
   if (auto& job = raises_[ino][size]; !job)
     job = enqueue([this, ino, size] { kernel_.raise_size(ino, size); },
@@ -283,6 +297,7 @@ awaitable<void> Invalidator::wait_for_raise(Ino ino) {
 // ---- Threads ----
 
 std::shared_ptr<Invalidator::Job> Invalidator::begin_drop(Ino ino, std::vector<Range> ranges) {
+  note_notification(ino);
   return enqueue([this, ino, ranges = std::move(ranges)] {
     for (const auto& range : ranges) kernel_.drop(ino, range.begin, range.end);
   });

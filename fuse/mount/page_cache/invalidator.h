@@ -87,6 +87,11 @@ class Invalidator {
   /// Call this before the reply to a truncation, which a raise in flight would undo.
   awaitable<void> wait_for_raise(Ino ino);
   bool has_background_drop(Ino ino) const { return later_.contains(ino); }
+  /// From now on was_notified() tells whether the kernel has got an invalidation or a size for the file.
+  void watch(Ino ino);
+  void unwatch(Ino ino) { watched_.erase(ino); }
+  /// Returns false for a file that is not watched.
+  bool was_notified(Ino ino) const { return watched_.contains(ino) && watched_.at(ino); }
   /// Returns when the pages that earlier drops of any kind were to remove are gone.
   awaitable<void> finish_drops(Ino ino);
   /// drop_pages(), for who cannot wait for it: a program that writes these very pages, and waits for us.
@@ -175,6 +180,7 @@ class Invalidator {
   awaitable<void> wait_for_written_back(Files::iterator file);
   std::shared_ptr<Job> begin_drop(Ino ino, std::vector<Range> ranges);
   void begin_background_drop(Ino ino);
+  void note_notification(Ino ino);
   std::shared_ptr<Job> enqueue(std::function<void()> work, std::function<void(Job&)> on_done = {});
   void run();
 
@@ -186,6 +192,7 @@ class Invalidator {
   Signal progress_;
   std::vector<std::thread> threads_;
   std::map<Ino, Background> later_;
+  std::map<Ino, bool> watched_;
   std::map<Ino, std::map<std::uint64_t, std::shared_ptr<Job>>> raises_;  ///< By the size that they raise to.
   std::size_t ended_ = 0;                                                ///< Threads.
   std::mutex mutex_;

@@ -57,13 +57,13 @@ awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_drop
   file = files_.open_state(ino);
   if (!file || !(were_pages_dropped || file->has_changed || is_restarted_) || !needs_check(ino, *file)) co_return;
   if (co_await lower(ino, thread) || !files_.open_state(ino))
-    uncorrected_.erase(ino);
+    invalidator_.unwatch(ino);
   else
-    uncorrected_.insert(ino);
+    invalidator_.watch(ino);
 }
 
 Result<void> KernelSizes::check_short_read(Ino ino) {
-  const auto file = uncorrected_.contains(ino) ? files_.open_state(ino) : std::nullopt;
+  const auto file = invalidator_.was_notified(ino) ? files_.open_state(ino) : std::nullopt;
   if (!file || !file->has_locks) return {};
   if (const auto* checked = checks_.find(ino); file->shrunk_in <= (checked != nullptr ? *checked : 0)) return {};
   if (!std::exchange(has_warned_, true))
@@ -77,7 +77,7 @@ Result<void> KernelSizes::check_short_read(Ino ino) {
 
 void KernelSizes::closed(Ino ino) {
   checks_.erase(ino);
-  uncorrected_.erase(ino);
+  invalidator_.unwatch(ino);
 }
 
 bool KernelSizes::needs_check(Ino ino, const FileSystem::OpenState& file) {

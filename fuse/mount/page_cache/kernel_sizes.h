@@ -15,7 +15,6 @@
 #include <array>
 #include <cstdint>
 #include <memory>
-#include <set>
 #include <string>
 
 #include "fuse/fs/filesystem.h"
@@ -39,7 +38,8 @@ class KernelSizes {
   awaitable<void> raise(Ino ino, bool were_pages_dropped);
   /// Raises or lowers the size for a thread that is about to get a lock. Its call must keep no page locked.
   awaitable<void> correct(Ino ino, pid_t thread, bool were_pages_dropped);
-  /// Fails if the kernel could show a lock holder the padding of a short read, because its size was not lowered.
+  /// Fails if the kernel could show a lock holder the padding of a short read: the lock could not lower the size, and
+  /// a notification since then may have crossed the read.
   Result<void> check_short_read(Ino ino);
   /// The kernel gets these attributes.
   void note_reply(const wire::Attr& attr) { replied_.put(attr.ino(), summary_of(attr)); }
@@ -77,7 +77,6 @@ class KernelSizes {
   Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.
   Lru<Ino, Summary> replied_{kFilesMax};
   Lru<Ino, std::uint64_t> checks_{kFilesMax};  ///< The kernel's size was not too large in these generations.
-  std::set<Ino> uncorrected_;                  ///< The last lock of each could not check the size.
 };
 
 }  // namespace chordfs::mount

@@ -29,7 +29,7 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
     bytes = co_await files_.read(info.fh, offset, size);
   }
   if (!bytes) co_return request.fail(bytes.error());
-  if (bytes->size() < size && to == Destination::page_cache)
+  if (bytes->size() < size && to == Destination::page_cache && !is_all_direct_)
     if (const auto safe = sizes_.check_short_read(ino); !safe) co_return request.fail(safe.error());
   if (bytes->size() < size && locked.is_crossed() && !co_await locked.prepare_short_reply())
     co_return request.finish(EAGAIN);

@@ -195,13 +195,23 @@ def a_lock_finds_a_truncation_that_an_earlier_worker_has_missed():
 def an_uncorrected_size_gives_errors():
     write("file", b"old")
     fd, others = opened("file", os.O_RDWR), opened(other("file"), os.O_RDWR)
-    for size, expected in (5, b"old\0\0"), (2, "EIO"):
+
+    def read_after_truncation(size, is_invalidated):
         fcntl.flock(others, fcntl.LOCK_EX)
         os.ftruncate(others, size)
         fcntl.flock(others, fcntl.LOCK_UN)
         fcntl.flock(fd, fcntl.LOCK_SH)
-        assert attempt(os.pread, fd, 9, 0) == expected
+        if is_invalidated:
+            # The mount drops the pages before it looks for a hole.
+            os.lseek(fd, 0, os.SEEK_HOLE)
+        found = attempt(os.pread, fd, 9, 0)
         fcntl.flock(fd, fcntl.LOCK_UN)
+        return found
+
+    assert read_after_truncation(5, True) == b"old\0\0"
+    # On a slow machine a lease may lapse, which invalidates the pages too.
+    assert b"ol" in (read_after_truncation(2, False) for _ in range(20))
+    assert read_after_truncation(1, True) == "EIO"
     assert b"-o direct_io" in read(log)
 
 
