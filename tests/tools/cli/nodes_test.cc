@@ -128,6 +128,19 @@ TEST(Nodes, HostileStatusIsShownNotBelieved) {
   EXPECT_FALSE(boost::json::serialize(to_json(seen)).empty());
 }
 
+TEST(Nodes, ANewLearnerThatAnswersIsNotSilent) {
+  std::vector statuses{status(1, 6001), status(2, 6002, 0), status(3, 6003, 0)};
+  auto& arc = *statuses[0].mutable_arcs(0);
+  arc.clear_members();
+  for (const auto& [peer, is_learner] :
+       {std::pair(statuses[1].peer(), false), {statuses[2].peer(), true}, {status(4, 6004).peer(), true}}) {
+    auto& member = *arc.add_members();
+    *member.mutable_peer() = peer;
+    member.set_learner(is_learner);
+  }
+  EXPECT_THAT(silent_members(statuses), ElementsAre("127.0.0.1:6002", "127.0.0.1:6004"));
+}
+
 TEST(Nodes, NamesOfNodes) {
   EXPECT_EQ(wrong_node("6000"), "");
   EXPECT_EQ(wrong_node("host:6000"), "");

@@ -47,14 +47,12 @@ wire::SecureRequest step(Step::Step kind) {
 /// All nodes, and how far each is. An error if one is away or cannot take part: it would be shut out.
 awaitable<Result<std::vector<NodeToSecure>>> look(RingClient& client) {
   CO_TRY(const auto statuses, co_await client.walk(false));
+  if (const auto silent = silent_members(statuses); !silent.empty())
+    co_return Error{
+        Errc::not_permitted,
+        fmt::format("{} does not answer: all nodes must be up, because they get their keys together", *silent.begin())};
   std::vector<NodeToSecure> nodes;
   for (const auto& status : statuses) {
-    for (const auto& arc : status.arcs())
-      for (const auto& member : arc.members())
-        if (!member.live())
-          co_return Error{Errc::not_permitted,
-                          fmt::format("{} does not answer: all nodes must be up, because they get their keys together",
-                                      endpoint_of(member.peer()).text())};
     NodeToSecure node{.at = endpoint_of(status.peer()), .version = status.version()};
     auto progress = co_await ask(client, node.at, step(Step::LOOK));
     if (progress.code() == Errc::bad_message)

@@ -29,16 +29,6 @@ awaitable<Result<wire::UpgradeProgress>> ask_upgrade(RingClient& client, Endpoin
   co_return std::move(*reply->header.mutable_upgrade());
 }
 
-/// Members of arcs that their leaders do not hear.
-std::set<std::string> silent_nodes(const std::vector<wire::Status>& statuses) {
-  std::set<std::string> silent;
-  for (const auto& status : statuses)
-    for (const auto& arc : status.arcs())
-      for (const auto& member : arc.members())
-        if (!member.live()) silent.insert(endpoint_of(member.peer()).text());
-  return silent;
-}
-
 /// What keeps the ring from being upgraded, a line each; and how many arcs are still to be raised.
 struct Obstacles {
   std::set<std::string> lines;
@@ -48,7 +38,7 @@ struct Obstacles {
 
 awaitable<Result<Obstacles>> find_obstacles(RingClient& client, const std::vector<wire::Status>& statuses) {
   Obstacles found;
-  for (const auto& node : silent_nodes(statuses))
+  for (const auto& node : silent_members(statuses))
     found.lines.insert(node +
                        " does not answer: start it with the same version as this command, or wait until its replicas "
                        "are rebuilt on other nodes");

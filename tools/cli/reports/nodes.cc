@@ -102,6 +102,18 @@ std::vector<std::string> changes(const RingView& before, const RingView& after) 
   return lines;
 }
 
+std::set<std::string> silent_members(const std::vector<wire::Status>& statuses) {
+  std::set<std::string> answering, silent;
+  for (const auto& status : statuses) answering.insert(status.peer().node());
+  for (const auto& status : statuses)
+    for (const auto& arc : status.arcs())
+      for (const auto& member : arc.members())
+        // A leader has not yet heard a learner that it has just added.
+        if (!member.live() && !(member.learner() && answering.contains(member.peer().node())))
+          silent.insert(endpoint_of(member.peer()).text());
+  return silent;
+}
+
 bool may_be_identity(const std::string& typed) {
   constexpr std::size_t kDigitsMin = 4;
   const bool is_port = typed.find_first_not_of("0123456789") == std::string::npos && parse_endpoint(typed);

@@ -2,6 +2,7 @@
 // Nodes: how `ring` and `watch` show people the nodes of a ring, and how people name one. The first half is pure.
 // Thread: main's.
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,8 @@ std::string table(const RingView& view, std::size_t width_max = std::string::npo
 std::string drawing(const RingView& view, int radius);
 /// What has changed, a line each: who came, went, leaves, and whose arcs changed in number.
 std::vector<std::string> changes(const RingView& before, const RingView& after);
+/// Returns the addresses of the members of arcs that do not answer.
+std::set<std::string> silent_members(const std::vector<wire::Status>& statuses);
 
 /// Why `typed` cannot mean a node; empty if it can. Asks nobody: a check of the command line.
 std::string wrong_node(const std::string& typed);
