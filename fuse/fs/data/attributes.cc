@@ -158,17 +158,21 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
   // The snapshots win over an entry of their name, so that nobody can put a directory in their place.
   if (place.name == kSnapshotsName && !core_.metadata.is_read_only(place.dir))
     if (auto list = co_await list_of_snapshots(place); list.code() != Errc::not_found) co_return list;
+  const auto closes = core_.attrs.closes();
   auto guessed = guess(place);
   Ino missing = 0;
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     CO_TRY(auto there, co_await entry(place));
     if (!there.found.present()) co_return Error{Errc::not_found, "no such entry: " + place.name};
-    const bool is_guessed = attempt == 0 && guessed.ino == there.found.ino;
+    const bool is_guessed = !there.attr && attempt == 0 && guessed.ino == there.found.ino;
     Result<wire::Attr> attr = wire::Attr();
     if (there.attr)
       attr = *std::move(there.attr);
     else
       attr = is_guessed ? co_await guessed.attr.wait() : co_await core_.metadata.get_attr(there.found.ino);
+    // The guess may lack dirty data that a close has committed while the name was looked up.
+    if (is_guessed && there.found.type != wire::FILE_DIRECTORY && closes != core_.attrs.closes())
+      attr = co_await core_.metadata.get_attr(there.found.ino);
     if (attr && has_revoked_changes(core_, *attr)) co_return co_await get(there.found.ino);
     if (attr) co_return core_.attrs.with_dirty_data(*attr);
     // Not found: the name was removed between the two questions, and is looked up again.

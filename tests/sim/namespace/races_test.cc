@@ -56,6 +56,33 @@ TEST_F(NameRaces, ACallGoesOnHoweverOftenItIsOvertaken) {
   }
 }
 
+TEST_F(NameRaces, ALookupThatOutlastsTheCloseOfItsFileShowsTheLastMode) {
+  const Place place{here_, "moved"};
+  const auto ino = make(far, there_, "file");
+  ASSERT_EQ(move(far, {there_, "file"}, place), Errc::ok);
+  ASSERT_EQ(ino_at(far, place), ino);
+  // This recalls the name. The mount remembers its inode, and asks for that beside the next lookup.
+  ASSERT_EQ(move(near, place, {here_, "away"}), Errc::ok);
+  ASSERT_EQ(move(near, {here_, "away"}, place), Errc::ok);
+  const auto handle = open_for_caching(ino);
+  ASSERT_EQ(pwrite(far, handle, "222"), Errc::ok);
+  setattr(far, ino, {.mode = 0123});
+  hold(is_lookup, Errc::timed_out, &far.host());
+  std::uint32_t mode = 0;
+  far.begin([&](FileSystem& files) -> awaitable<void> {
+    mode = (co_await files.lookup(place.dir, place.name)).value().mode();
+  });
+  wait(10ms);
+  ASSERT_GT(held, 0);
+  start(far, code_, [&](FileSystem& files) -> awaitable<Result<void>> {
+    co_await files.release(handle);
+    co_return Result<void>();
+  });
+  wait(100ms);
+  EXPECT_EQ(result(), "ok");
+  EXPECT_EQ(mode, 0123U);
+}
+
 TEST_F(NameRaces, NoErrorComesFromTheInodeThatANameHadBefore) {
   for (const std::string how : {"not empty", "immutable", "ancestor"}) {
     const Place place{here_, fresh_name()};
