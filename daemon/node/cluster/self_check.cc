@@ -249,8 +249,11 @@ void SelfCheck::update_verdict() {
 
 void SelfCheck::answer(wire::PingReply& reply, const wire::PingRequest& request) {
   const auto now = runtime_.now();
-  if (request.wants_size_test())
-    for (const auto& peer : next_peers()) client_.health().check(peer);
+  if (request.wants_size_test()) {
+    // A ring that is not upgraded from version 0.2 has no roster.
+    const auto peers = roster_.known().nodes().empty() ? client_.health().possible_relays(self_) : next_peers();
+    for (const auto& peer : peers) client_.health().check(peer);
+  }
   // Only a fast result can put the asker in the wrong, so a slow one stays for long.
   if (request.wants_speed_test() &&
       now >= tested_at_ + (best_rate_ > kComparedRateMin ? 2 * kTestEvery : 10 * kRateKeptFor)) {

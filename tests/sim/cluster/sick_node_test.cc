@@ -12,7 +12,8 @@ class SickNode : public testing::Test, protected Cluster {
  protected:
   static constexpr std::size_t kBlock = 256U << 10, kMegabit = 125'000;
 
-  explicit SickNode(Index nodes = 3) : Cluster(nodes, {.arc_bits = 0, .zones = 3}) {
+  explicit SickNode(Index nodes = 3, RingWorldOptions options = {.arc_bits = 0, .zones = 3})
+      : Cluster(nodes, std::move(options)) {
     user.set_timeout(60s);
     EXPECT_TRUE(world.run(user.open_session("user")));
     put(1);
@@ -44,6 +45,13 @@ class SickNode : public testing::Test, protected Cluster {
         ->MutableUnknownFields(&operation)
         ->AddLengthDelimited(999, std::string(padding, 'x'));
     return world.run(user.operate(0, operation)).code();
+  }
+  Duration time_to_replace_leader_without_large_packets() {
+    wait(10s);
+    network.drop_large(ring.host(sick), true);
+    const auto began = world.now();
+    EXPECT_EQ(change(8192), Errc::ok);
+    return world.now() - began;
   }
   void limit(const SimHost& host, std::uint64_t rate) {
     network.limit_uplink(host, rate);
@@ -192,11 +200,16 @@ TEST_F(SickNode, ALeaderWithoutLargePacketsLosesItsArcUntilTheyPass) {
 }
 
 TEST_F(SickNode, ALeaderWithoutLargePacketsIsReplacedBeforeARecallGivesUp) {
-  wait(10s);
-  network.drop_large(ring.host(sick), true);
-  const auto began = world.now();
-  ASSERT_EQ(change(8192), Errc::ok);
-  EXPECT_LT(world.now() - began, kFlushStallMax - 1s);
+  EXPECT_LT(time_to_replace_leader_without_large_packets(), kFlushStallMax - 1s);
+}
+
+class SickNodeWithoutRoster : public SickNode {
+ protected:
+  SickNodeWithoutRoster() : SickNode(3, {.arc_bits = 0, .level = 6}) {}
+};
+
+TEST_F(SickNodeWithoutRoster, ALeaderWithoutLargePacketsIsReplacedBeforeARecallGivesUp) {
+  EXPECT_LT(time_to_replace_leader_without_large_packets(), kFlushStallMax - 1s);
 }
 
 TEST_F(SickNode, ALeaderWithASlowLinkIsSparedUntilItIsWell) {
