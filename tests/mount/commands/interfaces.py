@@ -20,6 +20,7 @@ REPORTS = [
     "explain /data/large", "locate /data/large", f"files {PEER}", f"fingers {PEER}",
 ]
 HEALTH_REPORTS = "status", "verify", "can-stop"
+BACKLOG = re.compile(r'"(bytes_left|repair_bytes|rebalance_bytes|convert_bytes)": ?[1-9]')
 
 
 def run(program, *arguments):
@@ -48,11 +49,13 @@ def print_fields(path, value):
 
 
 def run_report(words):
-    """A replica may lag just after a write, so reports on health are repeated until they find the ring healthy."""
+    """A replica may lag just after a write, and some fields have a value only while it catches up. So reports on health
+    are repeated until they find the ring healthy and without a backlog."""
     deadline = time.monotonic() + HANG_SECONDS
     while True:
         ended = run("chordfs", *words, "--via", PEER)
-        if ended.returncode == 0 or words[0] not in HEALTH_REPORTS or time.monotonic() > deadline:
+        is_settled = ended.returncode == 0 and not BACKLOG.search(ended.stdout)
+        if is_settled or words[0] not in HEALTH_REPORTS or time.monotonic() > deadline:
             return ended
         time.sleep(0.2)
 
