@@ -108,9 +108,7 @@ Handle Files::add(std::shared_ptr<InodeState> inode, CallNumber call, Access acc
 void Files::inherit(Memo memo) {
   const auto what = memo.head().handle();
   add(acquire(what.ino()), what, std::move(memo));
-  const auto inode = core_.inodes.find(what.ino());
-  inode->is_inherited = true;
-  inode->shrunk_in = inode->generation;
+  core_.inodes.find(what.ino())->is_inherited = true;
 }
 
 void Files::skip_earlier_losses() {

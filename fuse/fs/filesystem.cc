@@ -294,8 +294,7 @@ std::optional<FileSystem::OpenState> FileSystem::open_state(Ino ino) const {
       .has_lock_delegation = inode->locks.kept() != nullptr && !inode->locks.keeps_only_shared(),
       .is_writable = inode->write_handles > 0,
       .mode = inode->writing.unsent().attributes() ? inode->writing.shown(inode->attr).mode() : inode->attr.mode(),
-      .generation = inode->generation,
-      .shrunk_in = inode->shrunk_in};
+      .generation = inode->generation};
 }
 awaitable<Result<void>> FileSystem::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
                                           Source source, const PageChanges* changes) {

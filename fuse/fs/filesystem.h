@@ -116,7 +116,6 @@ class FileSystem {
     bool is_writable = false;
     std::uint32_t mode = 0;
     std::uint64_t generation = 0;  ///< This grows whenever another mount may have changed the file.
-    std::uint64_t shrunk_in = 0;   ///< It may last have become smaller in this generation. 0: never.
   };
   /// Returns nothing unless the file is open on this mount.
   std::optional<OpenState> open_state(Ino ino) const;

@@ -3,7 +3,7 @@ chordfs_library(chordfs_invalidator
   DEPENDS chordfs_base)
 
 chordfs_library(chordfs_mount
-  SOURCES caller/caller_mounts.cc caller/descriptors.cc caller/rights.cc caller/signals.cc caller/system_call.cc
+  SOURCES caller/caller_mounts.cc caller/kernel_file.cc caller/rights.cc caller/signals.cc caller/system_call.cc
     kernel/attributes.cc kernel/directory.cc kernel/flags.cc kernel/kernel_inodes.cc kernel/moved_names.cc
     kernel/newer_protocol.cc kernel/owners.cc kernel/request.cc kernel/subtree.cc kernel/whole_write.cc
     page_cache/direct_reads.cc page_cache/direct_writes.cc page_cache/kernel_sizes.cc page_cache/page_twins.cc

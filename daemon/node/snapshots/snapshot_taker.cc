@@ -162,7 +162,8 @@ awaitable<Result<std::int64_t>> SnapshotTaker::cut(std::uint64_t number) {
 awaitable<Result<void>> SnapshotTaker::tell_all(const Leaders& leaders, wire::CutRequest::Step step,
                                                 std::uint64_t number) {
   const auto patience = kQuietWithin * (1 << std::min(failures_, kDoublingsMax));
-  const auto timeout = (step == wire::CutRequest::FLUSH ? kFlushTimeMax : Duration()) + kGateClosedMax;
+  const bool is_flush = step == wire::CutRequest::FLUSH;
+  const auto timeout = (is_flush ? kFlushTimeMax : Duration()) + kGateClosedMax;
   // Each node hears of the step, also if another has failed: its gate may have to be opened.
   Result<void> all;
   std::ignore =
@@ -173,10 +174,10 @@ awaitable<Result<void>> SnapshotTaker::tell_all(const Leaders& leaders, wire::Cu
         cut.set_number(number);
         *cut.mutable_arcs() = leaders[i].led();
         cut.set_milliseconds(wire::milliseconds_of(patience));
-        cut.set_repeats(step == wire::CutRequest::FLUSH);
+        cut.set_repeats(is_flush);
         const auto at = endpoint_of(leaders[i].leader());
         auto reply = answered(co_await client_.call(at, request, timeout));
-        auto repeats = step == wire::CutRequest::FLUSH ? kSnapshotWithin / kFlushTimeMax : 0;
+        auto repeats = is_flush ? kSnapshotWithin / kFlushTimeMax : 0;
         while (reply.code() == Errc::busy && repeats-- > 0)
           reply = answered(co_await client_.call(at, request, timeout));
         if (!reply && all) all = Error{reply.code(), fmt::format("{}: {}", at.text(), reply.error().context)};

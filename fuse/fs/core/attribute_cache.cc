@@ -49,11 +49,13 @@ void AttributeCache::note_entries(Ino dir, const wire::QueryAnswer& answer) {
   if (partition_times_.note_change(dir, answer.partition_changed())) inodes_.invalidate_pages(dir);
 }
 
+bool AttributeCache::predates_close(const wire::Attr& attr, std::uint64_t closes) {
+  const auto* close = closed_.find(attr.ino());
+  return close != nullptr && close->number > closes && close->version > attr.version();
+}
+
 bool AttributeCache::predates_close(const wire::QueryAnswer& answer, std::uint64_t closes) {
-  const auto is_old = [&](const wire::Attr& attr) {
-    const auto* close = closed_.find(attr.ino());
-    return close != nullptr && close->number > closes && close->version > attr.version();
-  };
+  const auto is_old = [&](const wire::Attr& attr) { return predates_close(attr, closes); };
   return closes != closes_ && (is_old(answer.attr()) || is_old(answer.inode().attr()) ||
                                std::ranges::any_of(answer.entries(), is_old, &wire::DirEntry::attr));
 }

@@ -48,6 +48,7 @@ class AttributeCache {
   std::uint64_t closes() const { return closes_; }
   /// Returns true if the answer lacks a commit of a file that was closed after closes() had this value.
   bool predates_close(const wire::QueryAnswer& answer, std::uint64_t closes);
+  bool predates_close(const wire::Attr& attr, std::uint64_t closes);
 
   /// Returns null if the directory is not cached or has a default ACL.
   const DirectoryTraits* directory(Ino dir) { return directories_.find(dir); }

@@ -171,7 +171,7 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
     else
       attr = is_guessed ? co_await guessed.attr.wait() : co_await core_.metadata.get_attr(there.found.ino);
     // The guess may lack dirty data that a close has committed while the name was looked up.
-    if (is_guessed && there.found.type != wire::FILE_DIRECTORY && closes != core_.attrs.closes())
+    if (is_guessed && attr && core_.attrs.predates_close(*attr, closes))
       attr = co_await core_.metadata.get_attr(there.found.ino);
     if (attr && has_revoked_changes(core_, *attr)) co_return co_await get(there.found.ino);
     if (attr) co_return core_.attrs.with_dirty_data(*attr);

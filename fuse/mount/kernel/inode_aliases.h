@@ -3,22 +3,21 @@
 // open_by_handle_at(2) needs. An alias is a random name that leads to the inode from any directory, for one lookup.
 // Owner: KernelSizes. Thread: the Runtime's.
 
-#include <fmt/format.h>
-
 #include <map>
 #include <string>
 
 #include "fuse/fs/ino.h"
 #include "proto/base/runtime.h"
+#include "proto/id/random_uuid.h"
 
 namespace chordfs::mount {
 
 class InodeAliases {
  public:
-  explicit InodeAliases(Runtime& runtime) : runtime_(runtime), prefix_(".chordfs-" + random_text()) {}
+  explicit InodeAliases(Runtime& runtime) : runtime_(runtime), prefix_(".chordfs-" + random_uuid(runtime).hex()) {}
 
   /// Before Linux 6.10, inotify shows a used alias to other users. So none follows from an earlier one.
-  std::string add(Ino ino) { return unused_.emplace(prefix_ + random_text(), ino).first->first; }
+  std::string add(Ino ino) { return unused_.emplace(prefix_ + random_uuid(runtime_).hex(), ino).first->first; }
   bool is_alias(const std::string& name) const { return name.starts_with(prefix_); }
   /// Returns 0 if the alias has been taken before.
   Ino take(const std::string& alias) {
@@ -27,8 +26,6 @@ class InodeAliases {
   }
 
  private:
-  std::string random_text() { return fmt::format("{:016x}{:016x}", runtime_.random(), runtime_.random()); }
-
   Runtime& runtime_;
   const std::string prefix_;
   std::map<std::string, Ino> unused_;

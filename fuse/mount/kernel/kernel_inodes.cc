@@ -59,7 +59,10 @@ void KernelInodes::looked_up(Ino ino, Ino dir, std::string_view name, std::uint6
   // The root never loses its name, so it is never an orphan.
   if (ino == kRootIno) return;
   const auto arc = client_.arc_of_ino(ino);
-  if (++references_[ino] == 1) ++in_arc_[arc];
+  if (auto& inode = inodes_[ino]; ++inode.references == 1) {
+    ++in_arc_[arc];
+    inode.is_inherited = inherited_arcs_.contains(arc);
+  }
   if (directory_generation != 0) directories_[ino] = directory_generation;
   if (!arc_memos_[arc]) {
     memo::Head head;
@@ -74,18 +77,22 @@ void KernelInodes::listed(Ino dir, std::string_view page) {
   while (page.size() >= FUSE_NAME_OFFSET_DIRENTPLUS) {
     std::memcpy(&entry, page.data(), FUSE_NAME_OFFSET_DIRENTPLUS);
     const auto name = page.substr(FUSE_NAME_OFFSET_DIRENTPLUS, entry.dirent.namelen);
-    if (const auto& out = entry.entry_out; out.nodeid != 0)
+    if (const auto& out = entry.entry_out; out.nodeid != 0) {
       looked_up(out.nodeid, dir, name, S_ISDIR(out.attr.mode) ? out.generation : 0);
+      note_size(out.nodeid, out.attr.size);
+    }
     page.remove_prefix(std::min<std::size_t>(page.size(), FUSE_DIRENTPLUS_SIZE(&entry)));
   }
 }
 
 void KernelInodes::forgotten(Ino ino, std::uint64_t references) {
-  const auto found = references_.find(ino);
-  if (found == references_.end()) return;
-  found->second -= std::min(found->second, references);
-  if (found->second > 0) return;
-  references_.erase(found);
+  const auto found = inodes_.find(ino);
+  if (found == inodes_.end()) return;
+  if (found->second.references > references) {
+    found->second.references -= references;
+    return;
+  }
+  inodes_.erase(found);
   directories_.erase(ino);
   --in_arc_[client_.arc_of_ino(ino)];
   for (auto one = by_inode_.lower_bound({ino, nullptr}); one != by_inode_.end() && one->first == ino;) {
@@ -94,6 +101,21 @@ void KernelInodes::forgotten(Ino ino, std::uint64_t references) {
   }
   if (held_.erase(ino) > 0) client_.released(ino);
   forgot_.notify_all();
+}
+
+// ---- How large ----
+
+void KernelInodes::note_size(Ino ino, std::uint64_t size) {
+  if (const auto found = inodes_.find(ino); found != inodes_.end())
+    found->second.size_max = std::max(found->second.size_max, size);
+}
+
+void KernelInodes::set_size_max(Ino ino, std::uint64_t size) {
+  // Only an earlier worker has counted the references.
+  if (!refers_to(ino)) looked_up(ino, 0, "");
+  auto& inode = inodes_.at(ino);
+  inode.size_max = size;
+  inode.is_inherited = false;
 }
 
 // ---- Under which names ----

@@ -1,6 +1,6 @@
 #pragma once
 // KernelInodes: which inodes the kernel refers to, as it counts them itself (each answer that names an inode is one
-// reference; FORGET takes them back), and under which names it knows them.
+// reference; FORGET takes them back), under which names it knows them, and how large it may take them to be.
 //
 // An inode that has lost its last name stays in its arc for kOrphanGrace (proto/client/session/safety_timeouts.h).
 // Within this time each mount hears of such inodes (daemon/node/sessions/leader_news.h), and looks which of them its
@@ -72,7 +72,14 @@ class KernelInodes {
   /// The same for each entry in a page of a listing with attributes, in the format that the kernel gets.
   void listed(Ino dir, std::string_view page);
   void forgotten(Ino ino, std::uint64_t references);
-  bool refers_to(Ino ino) const { return references_.contains(ino); }
+  bool refers_to(Ino ino) const { return inodes_.contains(ino); }
+  /// A reply or a notification may have raised the kernel's size to this. A smaller one may have been ignored.
+  void note_size(Ino ino, std::uint64_t size);
+  /// The kernel's size is known to be no larger than this.
+  void set_size_max(Ino ino, std::uint64_t size);
+  /// The kernel's size is at most this, unless an earlier worker gave it a larger one.
+  std::uint64_t size_max(Ino ino) const { return refers_to(ino) ? inodes_.at(ino).size_max : UINT64_MAX; }
+  bool may_have_inherited_size(Ino ino) const { return !refers_to(ino) || inodes_.at(ino).is_inherited; }
   /// A program of this machine renamed it through this mount: the kernel already knows the inode under its new name.
   void renamed(const KnownName& from, const KnownName& to);
   void exchanged(const KnownName& one, const KnownName& other);
@@ -95,6 +102,11 @@ class KernelInodes {
   awaitable<void> let_go(std::vector<Ino> orphans);
   void put(Ino ino, KnownName place);
 
+  struct Inode {
+    std::uint64_t references : 63 = 0;
+    bool is_inherited : 1 = false;
+    std::uint64_t size_max = 0;
+  };
   struct Dentry {
     Ino ino = 0;
     Time looked_up_at{};
@@ -106,7 +118,8 @@ class KernelInodes {
   Knows knows_;
   std::vector<fs::Memo> arc_memos_;     ///< Of each arc of which the kernel was ever told.
   std::set<ArcNumber> inherited_arcs_;  ///< Those of which earlier servers have told it.
-  boost::unordered_flat_map<Ino, std::uint64_t> references_, directories_;
+  boost::unordered_flat_map<Ino, Inode> inodes_;
+  boost::unordered_flat_map<Ino, std::uint64_t> directories_;
   boost::unordered_map<KnownName, Dentry> names_;
   std::set<std::pair<Ino, const KnownName*>> by_inode_;  ///< `names_` the other way round; points to its keys.
   std::vector<std::size_t> in_arc_;                      ///< How many inodes of each arc the kernel refers to.

@@ -71,8 +71,7 @@ void Request::entry(const Result<wire::Attr>& attr, Duration believable, ShownAs
   if (!attr) return fail(attr.error());
   auto entry = entry_of(*attr, believable, as);
   // An answer that nobody waits for any more the kernel does not take.
-  if (fuse_reply_entry(take(), &entry) == 0 && inodes_)
-    inodes_->looked_up(entry.ino, dir_, entry_, S_ISDIR(entry.attr.st_mode) ? entry.generation : 0);
+  if (fuse_reply_entry(take(), &entry) == 0) note_entry(entry);
 }
 
 void Request::directory_entry(Ino ino, std::uint64_t generation) {
@@ -98,8 +97,14 @@ void Request::link_target(const Result<std::string>& target) {
 bool Request::created(const wire::Attr& attr, const fuse_file_info& info) {
   auto entry = entry_of(attr);
   if (fuse_reply_create(take(), &entry, &info) != 0) return false;
-  if (inodes_) inodes_->looked_up(entry.ino, dir_, entry_);
+  note_entry(entry);
   return true;
+}
+
+void Request::note_entry(const fuse_entry_param& entry) {
+  if (!inodes_) return;
+  inodes_->looked_up(entry.ino, dir_, entry_, S_ISDIR(entry.attr.st_mode) ? entry.generation : 0);
+  inodes_->note_size(entry.ino, static_cast<std::uint64_t>(entry.attr.st_size));
 }
 
 void Request::data(std::string_view bytes) {

@@ -131,6 +131,7 @@ class Request {
 
  private:
   friend class Interruptible;
+  void note_entry(const fuse_entry_param& entry);
   /// For the reply.
   fuse_req_t take(Outcome outcome = {}) {
     if (auto* runtime = std::exchange(runtime_, nullptr)) runtime->counts().answers(name_).add(runtime->now() - begun_);

@@ -227,6 +227,12 @@ void Invalidator::watch(Ino ino) {
   watched_[ino] = is_crossing || later_.contains(ino) || raises_.contains(ino);
 }
 
+void Invalidator::note_write(Ino ino) {
+  const auto is_read = [](const Range& range) { return range.surely && !range.back; };
+  if (watched_.contains(ino) && files_.contains(ino) && std::ranges::any_of(files_.at(ino).locked, is_read))
+    note_notification(ino);
+}
+
 void Invalidator::note_notification(Ino ino) {
   if (const auto watched = watched_.find(ino); watched != watched_.end()) watched->second = true;
 }

@@ -87,9 +87,11 @@ class Invalidator {
   /// Call this before the reply to a truncation, which a raise in flight would undo.
   awaitable<void> wait_for_raise(Ino ino);
   bool has_background_drop(Ino ino) const { return later_.contains(ino); }
-  /// From now on was_notified() tells whether the kernel has got an invalidation or a size for the file.
+  /// From now on was_notified() tells whether the kernel has got an invalidation or a size for the file, or the reply
+  /// to a write during a read.
   void watch(Ino ino);
   void unwatch(Ino ino) { watched_.erase(ino); }
+  void note_write(Ino ino);
   /// Returns false for a file that is not watched.
   bool was_notified(Ino ino) const { return watched_.contains(ino) && watched_.at(ino); }
   /// Returns when the pages that earlier drops of any kind were to remove are gone.

@@ -2,11 +2,14 @@
 
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <tuple>
 #include <utility>
 
+#include "fuse/mount/caller/kernel_file.h"
 #include "fuse/mount/caller/rights.h"
 #include "fuse/mount/kernel/attributes.h"
 #include "proto/base/at_end.h"
@@ -16,20 +19,68 @@ namespace chordfs::mount {
 namespace {
 /// An invalidation may cross the reply with the attributes too.
 constexpr int kFetchAttempts = 40;
+constexpr Duration kPeekAfterMin = 200us, kPeekAfterMax = 20ms;
+/// A write that holds the inode's lock may be waiting for a page of the read, so the read's wait is bounded.
+constexpr int kReadLooksMax = 50;
+constexpr Duration kReadLookEvery = 10ms;
+constexpr Duration kTruncationWaitMax = 100ms;
 }  // namespace
 
-struct KernelSizes::Probe {
-  FileId file;
-  pid_t thread = 0;
-  std::string descriptor = {};
-  bool has_no_descriptor = false;
-  std::optional<std::uint64_t> size = {};
+/// One attempt to lower a size. The Invalidator's threads share it with the event loop.
+class KernelSizes::Probe {
+ public:
+  Probe(FileId file, std::uint64_t size_max, Locking locking)
+      : file_(std::move(file)), size_max_(size_max), locking_(locking) {}
+
+  const FileId& file() const { return file_; }
+  /// Has a value after a fetch() that has reached the file.
+  std::optional<std::uint64_t> size() const { return size_; }
+
+  void fetch(const KernelFile::Ptr& opened) {
+    size_ = opened ? opened->cached_size() : std::nullopt;
+    if (!size_ || *size_ <= size_max_) return;
+    {
+      const std::lock_guard lock(mutex_);
+      path_ = opened->path();
+    }
+    if (locking_ == Locking::inode)
+      opened->fetch_attributes_locked();
+    else
+      opened->fetch_attributes();
+    size_ = opened->cached_size();
+  }
+  /// Returns the kernel's size while another thread is in fetch().
+  std::optional<std::uint64_t> peek() const {
+    const std::lock_guard lock(mutex_);
+    const auto opened = KernelFile::by_path(path_, file_);
+    return opened ? opened->cached_size() : std::nullopt;
+  }
+
+ private:
+  const FileId file_;
+  const std::uint64_t size_max_;
+  const Locking locking_;
+  mutable std::mutex mutex_;
+  std::string path_;  ///< Guarded by `mutex_`.
+  std::optional<std::uint64_t> size_;
 };
 
 void KernelSizes::start(std::string device) {
   device_ = std::move(device);
   may_open_by_handle_ = may_open_by_handle();
 }
+
+awaitable<void> KernelSizes::stop() {
+  device_.clear();
+  co_await tasks_.join();
+}
+
+void KernelSizes::note_write(Ino ino, std::uint64_t end) {
+  inodes_.note_size(ino, end);
+  invalidator_.note_write(ino);
+}
+
+// ---- Raising ----
 
 awaitable<void> KernelSizes::raise(Ino ino, bool were_pages_dropped) {
   co_await invalidator_.throttle_raises(ino);
@@ -41,7 +92,10 @@ awaitable<void> KernelSizes::raise(Ino ino, bool were_pages_dropped) {
   if (invalidator_.has_background_drop(ino)) co_await invalidator_.drop_pages_if_any(ino);
   file = files_.open_state(ino);
   if (!file || file->size == 0) co_return;
+  // A measurement during the raise may reset the bound, so it is noted again afterwards.
+  inodes_.note_size(ino, file->size);
   co_await invalidator_.raise_size(ino, file->size);
+  inodes_.note_size(ino, file->size);
   size_raised_at_.put(ino, file->version);
 }
 
@@ -50,22 +104,50 @@ bool KernelSizes::has_only_grown(const wire::Attr& attr) {
   return before == nullptr || (before->size <= attr.size() && before->permissions == summary_of(attr).permissions);
 }
 
+// ---- Lowering ----
+
+bool KernelSizes::may_be_too_large(Ino ino) const {
+  const auto file = files_.open_state(ino);
+  return file && !device_.empty() && inodes_.size_max(ino) > file->size;
+}
+
 awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_dropped) {
-  auto file = files_.open_state(ino);
+  const auto file = files_.open_state(ino);
   if (file && file->grants_locks && file->has_changed) std::ignore = co_await files_.get_attributes(ino);
   co_await raise(ino, were_pages_dropped);
-  file = files_.open_state(ino);
-  if (!file || !(were_pages_dropped || file->has_changed || is_restarted_) || !needs_check(ino, *file)) co_return;
-  if (co_await lower(ino, thread) || !files_.open_state(ino))
-    invalidator_.unwatch(ino);
-  else
+  // A raise in flight may have the size from before the truncation.
+  co_await invalidator_.wait_for_raise(ino);
+  if (inodes_.may_have_inherited_size(ino)) inodes_.note_size(ino, UINT64_MAX);
+  // Another caller's attempt may fail where this thread's descriptor leads to the file.
+  for (bool has_tried = false; !has_tried && may_be_too_large(ino);) {
+    has_tried = begin_lowering(ino, thread, Locking::none);
+    while (lowering_.contains(ino)) co_await lowered_.wait();
+  }
+  if (may_be_too_large(ino))
     invalidator_.watch(ino);
+  else
+    invalidator_.unwatch(ino);
+}
+
+awaitable<bool> KernelSizes::lower_for_read(Ino ino, pid_t thread) {
+  bool has_tried = false;
+  for (int look = 0; may_be_too_large(ino);) {
+    if (!has_tried) {
+      const bool is_writable = files_.open_state(ino).value_or(FileSystem::OpenState()).is_writable;
+      has_tried = begin_lowering(ino, thread, is_writable ? Locking::inode : Locking::none);
+    }
+    if (!lowering_.contains(ino) || look == kReadLooksMax) co_return false;
+    if (co_await lowered_.wait_for(runtime_, kReadLookEvery)) continue;
+    // The time for which the kernel's request waits for the ring does not count.
+    if (!co_await files_.get_attributes(ino)) co_return false;
+    ++look;
+  }
+  co_return true;
 }
 
 Result<void> KernelSizes::check_short_read(Ino ino) {
   const auto file = invalidator_.was_notified(ino) ? files_.open_state(ino) : std::nullopt;
   if (!file || !file->has_locks) return {};
-  if (const auto* checked = checks_.find(ino); file->shrunk_in <= (checked != nullptr ? *checked : 0)) return {};
   if (!std::exchange(has_warned_, true))
     spdlog::warn(
         "reading the end of inode {:x} under a lock fails: another host may have truncated it, and this process could "
@@ -75,57 +157,75 @@ Result<void> KernelSizes::check_short_read(Ino ino) {
   return {Errc::io_error, "the kernel's size of the file may be too large"};
 }
 
-void KernelSizes::closed(Ino ino) {
-  checks_.erase(ino);
-  invalidator_.unwatch(ino);
+awaitable<void> KernelSizes::wait_for_truncation(Ino ino) {
+  const auto is_truncating = [&] { return lowering_.contains(ino) && lowering_.at(ino) == Phase::truncating; };
+  for (const auto until = runtime_.now() + kTruncationWaitMax; is_truncating() && runtime_.now() < until;)
+    co_await lowered_.wait_for(runtime_, until - runtime_.now());
 }
 
-bool KernelSizes::needs_check(Ino ino, const FileSystem::OpenState& file) {
-  const auto* checked = checks_.find(ino);
-  return !device_.empty() && (checked == nullptr || *checked != file.generation);
+bool KernelSizes::begin_lowering(Ino ino, pid_t thread, Locking locking) {
+  if (!lowering_.try_emplace(ino, Phase::fetching).second) return false;
+  tasks_.spawn("lower the kernel's size of a file", lower(ino, thread, locking));
+  return true;
 }
 
-awaitable<Result<void>> KernelSizes::fetch(Ino ino, std::shared_ptr<Probe> probe, Freshness freshness) {
-  if (!probe->has_no_descriptor) {
-    const auto turn = co_await fetches_by_descriptor_.acquire();
-    co_await invalidator_.call([=] {
-      if (probe->descriptor.empty()) probe->descriptor = find_descriptor(probe->thread, probe->file);
-      probe->size = kernel_size(probe->descriptor, probe->file, freshness);
-    });
-    if (probe->size) co_return Result<void>();
-    probe->has_no_descriptor = true;
+awaitable<void> KernelSizes::lower(Ino ino, pid_t thread, Locking locking) {
+  const AtEnd end([&] {
+    lowering_.erase(ino);
+    lowered_.notify_all();
+  });
+  for (int attempt = 0; attempt < kFetchAttempts && may_be_too_large(ino); ++attempt) {
+    const auto file = files_.open_state(ino).value_or(FileSystem::OpenState());
+    const auto probe = std::make_shared<Probe>(FileId{device_, files_.st_ino_of(ino)}, file.size, locking);
+    // A recall has usually expired the attributes, without which the locked fetch does nothing.
+    if (attempt > 0 && locking == Locking::inode) invalidator_.forget_attributes(ino);
+    const OneShot<Nothing> fetched;
+    tasks_.spawn("have the kernel fetch a file's size", fetch(ino, thread, probe, fetched));
+    // The kernel sets the size first, and then the fetch may wait for the pages of the read that waits here.
+    for (auto wait = kPeekAfterMin; !co_await fetched.wait_for(runtime_, wait);
+         wait = std::min(2 * wait, kPeekAfterMax))
+      if (lowering_.at(ino) == Phase::fetching && co_await peek(ino, probe)) {
+        lowering_.at(ino) = Phase::truncating;
+        lowered_.notify_all();
+      }
+    if (!probe->size() || lowering_.at(ino) == Phase::truncating) co_return;
+    if (note_measured(ino, probe->size(), file.generation)) co_return;
   }
+}
+
+awaitable<void> KernelSizes::fetch(Ino ino, pid_t thread, std::shared_ptr<Probe> probe, OneShot<Nothing> fetched) {
+  const AtEnd end([&] { fetched.set({}); });
+  {
+    const auto turn = co_await fetches_by_descriptor_.acquire();
+    co_await invalidator_.call([=] { probe->fetch(KernelFile::by_thread(thread, probe->file())); });
+  }
+  if (probe->size()) co_return;
   const auto turn = co_await fetches_by_mount_point_.acquire();
   if (may_open_by_handle_) {
-    CO_TRY(const auto attr, co_await files_.get_attributes(ino));
-    const FileHandle handle{ino, generation_of(attr)};
-    co_await invalidator_.call([=] { probe->size = kernel_size(handle, probe->file, freshness); });
-    if (probe->size) co_return Result<void>();
+    const auto attr = co_await files_.get_attributes(ino);
+    if (!attr) co_return;
+    const FileHandle handle{ino, generation_of(*attr)};
+    co_await invalidator_.call([=] { probe->fetch(KernelFile::by_handle(handle, probe->file())); });
+    if (probe->size()) co_return;
   }
   const auto alias = aliases_.add(ino);
-  const AtEnd end([&] { aliases_.take(alias); });
-  co_await invalidator_.call([=] { probe->size = kernel_size_by_alias(alias, probe->file, freshness); });
-  co_return Result<void>();
+  const AtEnd taken([&] { aliases_.take(alias); });
+  co_await invalidator_.call([=] { probe->fetch(KernelFile::by_alias(alias, probe->file())); });
 }
 
-awaitable<bool> KernelSizes::lower(Ino ino, pid_t thread) {
-  // A raise in flight may have the size from before the truncation.
-  co_await invalidator_.wait_for_raise(ino);
-  auto file = files_.open_state(ino);
-  if (!file || !needs_check(ino, *file)) co_return true;
-  // The other thread shares this, because the call may be cancelled.
-  const auto probe = std::make_shared<Probe>(FileId{device_, files_.st_ino_of(ino)}, thread);
-  for (int attempt = 0; attempt <= kFetchAttempts; ++attempt) {
-    const auto generation = file->generation;
-    if (!co_await fetch(ino, probe, attempt == 0 ? Freshness::cached : Freshness::revalidated)) break;
-    file = files_.open_state(ino);
-    const auto size = probe->size;
-    if (!file || !size) break;
-    if (*size > file->size) continue;
-    checks_.put(ino, generation);
-    co_return true;
-  }
-  co_return false;
+awaitable<bool> KernelSizes::peek(Ino ino, std::shared_ptr<Probe> probe) {
+  const auto generation = files_.open_state(ino).value_or(FileSystem::OpenState()).generation;
+  const auto size = std::make_shared<std::optional<std::uint64_t>>();
+  co_await invalidator_.call([=] { *size = probe->peek(); });
+  co_return note_measured(ino, *size, generation);
+}
+
+bool KernelSizes::note_measured(Ino ino, std::optional<std::uint64_t> size, std::uint64_t generation) {
+  const auto file = files_.open_state(ino);
+  // In a new generation, a reply may have raised the size since the measurement, before another truncation.
+  if (!file || !size || *size > file->size || file->generation != generation) return false;
+  inodes_.set_size_max(ino, file->size);
+  return true;
 }
 
 }  // namespace chordfs::mount

@@ -14,6 +14,8 @@ namespace chordfs::mount {
 
 /// How many times a read is done at most, if programs go on writing past the pages that it is to fill (Locked::is_old).
 static constexpr int kReadAttempts = 40;
+/// So often a read lowers the kernel's size of a file that other hosts go on truncating.
+static constexpr int kLoweringsMax = 8;
 static constexpr Duration kLookAtWriteBackEvery = 50ms;
 
 awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset,
@@ -23,15 +25,25 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
   auto locked = to == Destination::program ? Invalidator::Locked() : invalidator_.reading(ino, offset, size);
   const auto generation = files_.open_state(ino).value_or(FileSystem::OpenState()).generation;
   auto bytes = co_await files_.read(info.fh, offset, size, to);
+  const auto may_be_padded = [&] {
+    return bytes && bytes->size() < size && to == Destination::page_cache && sizes_.may_be_too_large(ino);
+  };
+  for (int lowerings = 0; lowerings < kLoweringsMax && may_be_padded(); ++lowerings) {
+    if (!co_await sizes_.lower_for_read(ino, request.process())) lowerings = kLoweringsMax;
+    // A recall during the wait has left these pages out.
+    bytes = co_await files_.read(info.fh, offset, size);
+  }
   for (int attempt = 1; bytes && locked.is_old(); ++attempt) {
     if (attempt == kReadAttempts) invalidator_.drop_pages_later(ino);
     if (attempt == kReadAttempts) break;
     bytes = co_await files_.read(info.fh, offset, size);
   }
   if (!bytes) co_return request.fail(bytes.error());
-  if (bytes->size() < size && to == Destination::page_cache && !is_all_direct_)
+  if (may_be_padded() && !is_all_direct_)
     if (const auto safe = sizes_.check_short_read(ino); !safe) co_return request.fail(safe.error());
-  if (bytes->size() < size && locked.is_crossed() && !co_await locked.prepare_short_reply())
+  // Read-ahead beyond the end would lower the size only in part, and cross the read of the real end.
+  const bool is_risky = bytes->empty() && may_be_padded();
+  if (bytes->size() < size && (is_risky || locked.is_crossed()) && !co_await locked.prepare_short_reply())
     co_return request.finish(EAGAIN);
   // It is not known whether the kernel would still take these bytes, and the twins have to match its pages.
   if (files_.is_abandoned(request.number())) co_return request.finish(EINTR);
@@ -85,6 +97,7 @@ Operations::Tried Operations::try_write(Request& request, Ino ino, const fuse_fi
   if (!mode || (*mode & (S_ISUID | S_ISGID)) ||
       !files_.try_write(info.fh, offset, bytes, info.flags & O_APPEND ? Placing::at_end : Placing::at_offset, call))
     return Tried::refused;
+  sizes_.note_write(ino, offset + bytes.size());
   // The write may have found the kernel's pages outdated.
   if (!invalidator_.is_settled_from(ino, offset)) return Tried::unanswered;
   reply_written(request, bytes.size());
@@ -161,6 +174,7 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
     done = co_await files_.sync(info.fh, ino, request.number());
   if (!done) co_return request.fail(done.error());
   co_await invalidator_.settle(ino);
+  sizes_.note_write(ino, offset + size);
   reply_written(request, size);
 }
 
@@ -180,6 +194,7 @@ awaitable<void> Operations::allocate(Request request, Ino ino, Handle handle, st
   if (!taken) co_return request.fail(taken.error());
   auto done = co_await files_.allocate(handle, offset, length, how, request.number());
   if (done && how != Allocate::extend && how != Allocate::keep) twins_.zeroed(ino, {offset, offset + length});
+  if (done && (how == Allocate::extend || how == Allocate::zero)) sizes_.note_write(ino, offset + length);
   co_await finish(std::move(request), ino, std::move(done));
 }
 
@@ -201,6 +216,7 @@ awaitable<void> Operations::copy(Request request, Handle from, std::uint64_t fro
   // If the error is not_supported, the kernel copies by reading and writing, and still asks the mount the next time.
   if (!copied) co_return request.fail(copied.error());
   co_await invalidator_.settle(to_ino);
+  if (*copied > 0) sizes_.note_write(to_ino, to_offset + *copied);
   request.written(*copied);
 }
 

@@ -45,7 +45,10 @@ awaitable<void> Operations::lookup_alias(Request request, Ino ino) {
   // ENOENT would leave a negative dentry.
   if (ino == 0) co_return request.finish(EPERM);
   request.forget_name();
-  request.entry(co_await files_.get_attributes(ino));
+  const auto attr = co_await files_.get_attributes(ino);
+  // The kernel is to ignore the size: it would truncate its page cache without the inode's lock.
+  invalidator_.forget_attributes(ino);
+  request.entry(attr);
 }
 
 awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
@@ -88,6 +91,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
     const bool may_raise = handle != 0 || sizes_.has_only_grown(*attr);
     if (handle == 0) sizes_.note_reply(*attr);
     if (may_raise) co_await sizes_.raise(ino, false);
+    inodes_.note_size(ino, attr->size());
   }
   request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
 }
@@ -110,6 +114,9 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
     if (kept != attr->mode()) attr = co_await set_mode(ino, kept);
   }
   if (set.size) co_await invalidator_.wait_for_raise(ino);
+  // The kernel never ignores this reply.
+  if (attr && set.size) inodes_.set_size_max(ino, attr->size());
+  if (attr) inodes_.note_size(ino, attr->size());
   request.attributes(attr);
 }
 
@@ -279,8 +286,16 @@ awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, 
   // The kernel got the attributes when it looked the name up, and another mount may have changed them since. From here
   // on this mount hears of such changes.
   if (!files_.is_rightly_believed(ino)) invalidator_.forget_attributes(ino);
+  if (access == Access::read_write) co_await sizes_.wait_for_truncation(ino);
   co_await invalidator_.settle(ino);
   if (!request.opened(info)) co_await release_handle(ino, opened->handle);
+}
+
+awaitable<void> Operations::drop_recalled_pages(Ino ino) {
+  co_await sizes_.wait_for_truncation(ino);
+  // Mounts that wait for a lock cause recalls, which must not keep its holder's kernel from learning a smaller size.
+  const auto file = files_.open_state(ino);
+  co_await (file && file->has_locks ? invalidator_.drop_pages_if_any(ino) : invalidator_.drop_pages(ino));
 }
 
 awaitable<void> Operations::finish(Request request, Ino ino, Result<void> done) {
@@ -291,6 +306,8 @@ awaitable<void> Operations::finish(Request request, Ino ino, Result<void> done) 
 awaitable<void> Operations::flush(Request request, Ino ino, Handle handle, std::uint64_t lock_owner) {
   auto done = co_await files_.close(handle, lock_owner);
   twins_.unlocked_all(ino, lock_owner);
+  // The mount's own descriptor would make an unmount fail.
+  co_await sizes_.wait_for_truncation(ino);
   co_await finish(std::move(request), ino, std::move(done));
 }
 

@@ -47,13 +47,16 @@ class Operations {
         moved_names_(moved_names),
         is_all_direct_(caching.direct_io),
         twins_(memos, caching.cache_bytes / kCachePerTwinByte),
-        sizes_(files, invalidator, direct_reads_, memos.generation() > 0),
+        sizes_(files, invalidator, inodes, direct_reads_),
         memos_(memos),
         subtree_(subtree) {}
   Operations(const Operations&) = delete;
 
   /// `device` is the mount's "MAJOR:MINOR".
   void start(std::string device) { sizes_.start(std::move(device)); }
+  /// Call this while requests are still served.
+  awaitable<void> stop() { return sizes_.stop(); }
+  awaitable<void> drop_recalled_pages(Ino ino);
   /// Takes what earlier servers knew of the handles that the kernel has got.
   void inherit(const Unanswered& requests);
 

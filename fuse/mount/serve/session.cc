@@ -142,12 +142,8 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
              raise_kernel_size(fuse_session_fd(session), subtree.node_of(ino), size);
            },
        .begin_thread = [session = session_] { use_private_device(fuse_session_fd(session)); }});
-  // Mounts that wait for a lock cause recalls, which must not keep its holder's kernel from learning a smaller size.
-  const auto drop = [this](Ino ino) {
-    const auto file = files_.open_state(ino);
-    return file && file->has_locks ? invalidator_.drop_pages_if_any(ino) : invalidator_.drop_pages(ino);
-  };
-  files_.when_pages_are_old([this](Ino ino) { invalidator_.drop_pages_later(ino); }, drop);
+  files_.when_pages_are_old([this](Ino ino) { invalidator_.drop_pages_later(ino); },
+                            [this](Ino ino) { return operations_.drop_recalled_pages(ino); });
   const auto remove = [this](std::vector<KernelInodes::Removed> names) {
     return apart(runtime_, [session = session_, subtree = subtree_, names = std::move(names)] {
       use_private_device(fuse_session_fd(session));
@@ -277,6 +273,7 @@ awaitable<void> Session::stop() {
   files_.before_confirming_releases({});
   co_await moved_names_.stop();
   co_await inodes_.stop();
+  co_await operations_.stop();
   co_await invalidator_.stop();
   reading_.stop();
   co_await reading_.join();

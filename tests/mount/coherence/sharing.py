@@ -140,22 +140,35 @@ def a_call_does_not_hide_the_end_from_the_next_read():
                 assert len(os.pread(own.fileno(), size, 0)) == size
 
 
-def a_lock_holder_reads_no_zeros_after_a_truncation():
-    """Another host's chmod invalidates the replies from which the kernel would learn the smaller size."""
+def a_reader_gets_no_zeros_after_a_truncation():
+    """Recalls, writes and other short reads each make the kernel ignore the replies that have the smaller size."""
     paths, is_done = [f"{mount}/shrinking" for mount in MOUNTS], multiprocessing.Event()
+
+    def read_end(reader, number, lock):
+        os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_RANDOM if number % 2 else os.POSIX_FADV_NORMAL)
+        os.truncate(paths[0], PAGE + number)
+        lock(reader, fcntl.LOCK_SH if number % 3 else fcntl.LOCK_EX)
+        found = os.pread(reader, PAGE, PAGE)
+        lock(reader, fcntl.LOCK_UN)
+        assert found == b"x" * number, (number, lock.__name__, len(found), found.count(0))
+
+    def no_lock(*_):
+        pass
 
     def truncate_and_read():
         try:
-            with open(paths[1], "r+b", buffering=0) as reader:
-                for number in range(SHRINK_ROUNDS):
-                    os.posix_fadvise(reader.fileno(), 0, 0, os.POSIX_FADV_RANDOM if number % 2 else os.POSIX_FADV_NORMAL)
-                    os.pwrite(reader.fileno(), b"x" * 4 * PAGE, 0)
-                    os.truncate(paths[0], PAGE + number)
-                    lock = fcntl.flock if number % 4 < 2 else fcntl.lockf
-                    lock(reader, fcntl.LOCK_SH if number % 3 else fcntl.LOCK_EX)
-                    found = os.pread(reader.fileno(), PAGE, PAGE)
-                    lock(reader, fcntl.LOCK_UN)
-                    assert found == b"x" * number, (number, len(found), found.count(0))
+            for number in range(SHRINK_ROUNDS):
+                with open(paths[1], "r+b", buffering=0) as file:
+                    for lock in fcntl.flock, fcntl.lockf, no_lock:
+                        os.pwrite(file.fileno(), b"x" * 4 * PAGE, 0)
+                        read_end(file.fileno(), number, lock)
+                    # The kernel must have truncated its page cache by now, or it would zero these bytes.
+                    os.pwrite(file.fileno(), b"x" * 3 * PAGE, PAGE + number)
+                    assert os.pread(file.fileno(), 4 * PAGE, 0) == b"x" * 4 * PAGE, number
+                # An old file is read through the page cache.
+                os.utime(paths[1], (0, 0))
+                with open(paths[1], "rb", buffering=0) as file:
+                    read_end(file.fileno(), number, no_lock)
         finally:
             is_done.set()
 
@@ -163,8 +176,14 @@ def a_lock_holder_reads_no_zeros_after_a_truncation():
         while not is_done.wait(0.001):
             os.chmod(paths[2], 0o644)
 
+    def use_locally():
+        with open(paths[1], "r+b", buffering=0) as file:
+            while not is_done.wait(0.0003):
+                os.pread(file.fileno(), PAGE, 2 * PAGE)
+                os.pwrite(file.fileno(), b"x", 0)
+
     open(paths[0], "wb").close()
-    at_once(truncate_and_read, recall)
+    at_once(truncate_and_read, recall, use_locally)
 
 
 def readers_never_see_half_a_transaction():
@@ -256,7 +275,7 @@ def a_lock_holder_reads_up_to_the_end_that_the_last_one_left():
 
 for test in (a_follower_sees_each_line_once_and_in_order, write_only_handles_agree_with_cached_and_mapped_pages,
              a_busy_mapping_does_not_undo_write_only_handles, each_read_sees_the_calls_before_it,
-             a_call_does_not_hide_the_end_from_the_next_read, a_lock_holder_reads_no_zeros_after_a_truncation,
+             a_call_does_not_hide_the_end_from_the_next_read, a_reader_gets_no_zeros_after_a_truncation,
              readers_never_see_half_a_transaction, locked_updates_are_not_lost,
              each_kind_of_lock_excludes_and_passes_a_mapping_on, a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
     test()

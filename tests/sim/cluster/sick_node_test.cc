@@ -46,12 +46,12 @@ class SickNode : public testing::Test, protected Cluster {
         ->AddLengthDelimited(999, std::string(padding, 'x'));
     return world.run(user.operate(0, operation)).code();
   }
-  Duration time_to_replace_leader_without_large_packets() {
+  void expect_quick_replacement_of_leader_without_large_packets() {
     wait(10s);
     network.drop_large(ring.host(sick), true);
     const auto began = world.now();
-    EXPECT_EQ(change(8192), Errc::ok);
-    return world.now() - began;
+    ASSERT_EQ(change(8192), Errc::ok);
+    EXPECT_LT(world.now() - began, kFlushStallMax - 1s);
   }
   void limit(const SimHost& host, std::uint64_t rate) {
     network.limit_uplink(host, rate);
@@ -200,7 +200,7 @@ TEST_F(SickNode, ALeaderWithoutLargePacketsLosesItsArcUntilTheyPass) {
 }
 
 TEST_F(SickNode, ALeaderWithoutLargePacketsIsReplacedBeforeARecallGivesUp) {
-  EXPECT_LT(time_to_replace_leader_without_large_packets(), kFlushStallMax - 1s);
+  expect_quick_replacement_of_leader_without_large_packets();
 }
 
 class SickNodeWithoutRoster : public SickNode {
@@ -209,7 +209,7 @@ class SickNodeWithoutRoster : public SickNode {
 };
 
 TEST_F(SickNodeWithoutRoster, ALeaderWithoutLargePacketsIsReplacedBeforeARecallGivesUp) {
-  EXPECT_LT(time_to_replace_leader_without_large_packets(), kFlushStallMax - 1s);
+  expect_quick_replacement_of_leader_without_large_packets();
 }
 
 TEST_F(SickNode, ALeaderWithASlowLinkIsSparedUntilItIsWell) {

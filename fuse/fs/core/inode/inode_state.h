@@ -37,7 +37,6 @@ struct InodeState {
   wire::Attr attr;  ///< The newest seen; version 0: none yet.
   bool was_rolled_back = false;
   std::uint64_t generation = 1;  ///< This grows whenever another mount may have changed the file.
-  std::uint64_t shrunk_in = 0;   ///< It may last have become smaller in this generation. 0: never.
   KnownContents contents;
   KernelPages pages;
 
@@ -62,7 +61,6 @@ struct InodeState {
     const bool changed = seen.version() != attr.version();
     if (seen.version() > attr.version() + (is_own ? 1 : 0)) {
       ++generation;
-      if (seen.size() < attr.size()) shrunk_in = generation;
       contents.forget_xattrs();
       if (attr.version() != 0) contents.changed_elsewhere();
     }
