@@ -39,12 +39,13 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
     bytes = co_await files_.read(info.fh, offset, size);
   }
   if (!bytes) co_return request.fail(bytes.error());
-  if (may_be_padded() && !is_all_direct_)
-    if (const auto safe = sizes_.check_short_read(ino); !safe) co_return request.fail(safe.error());
-  // Read-ahead beyond the end would lower the size only in part, and cross the read of the real end.
-  const bool is_risky = bytes->empty() && may_be_padded();
-  if (bytes->size() < size && (is_risky || locked.is_crossed()) && !co_await locked.prepare_short_reply())
-    co_return request.finish(EAGAIN);
+  if (may_be_padded()) {
+    if (const auto safe = is_all_direct_ ? Result<void>() : sizes_.check_short_read(ino); !safe)
+      co_return request.fail(safe.error());
+    // Now only this reply can lower the size. One beyond the end would cross the read of the real end.
+    if ((bytes->empty() || locked.is_crossed()) && !co_await locked.prepare_short_reply())
+      co_return request.finish(EAGAIN);
+  }
   // It is not known whether the kernel would still take these bytes, and the twins have to match its pages.
   if (files_.is_abandoned(request.number())) co_return request.finish(EINTR);
   if (!is_writable(ino))
