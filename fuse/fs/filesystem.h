@@ -119,6 +119,7 @@ class FileSystem {
   };
   /// Returns nothing unless the file is open on this mount.
   std::optional<OpenState> open_state(Ino ino) const;
+  bool is_writable(Ino ino) const { return open_state(ino).value_or(OpenState()).is_writable; }
   /// With `changes`, which must outlive the call, the other bytes of mapped pages overwrite nothing.
   awaitable<Result<void>> write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call = 0,
                                 Source source = Source::call, const PageChanges* changes = nullptr);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
 #include <cstddef>
 #include <cstring>
 #include <filesystem>
@@ -116,8 +117,8 @@ void KernelFile::fetch_attributes() const {
 
 /// vfs_removexattr() checks the permissions under the inode's lock, and for that fuse_permission() fetches expired
 /// attributes. The mount then refuses the name, which is in no namespace of Linux.
-void KernelFile::fetch_attributes_locked() const {
-  removexattr(path().c_str(), "chordfs.none");
+bool KernelFile::fetch_attributes_locked() const {
+  return removexattr(path().c_str(), "chordfs.none") != 0 && errno == EOPNOTSUPP;
 }
 
 }  // namespace chordfs::mount

@@ -50,8 +50,8 @@ class KernelFile {
   /// The kernel asks for the attributes, sets the size, and then waits for locked pages to truncate its page cache.
   void fetch_attributes() const;
   /// Does the same under the inode's lock, which keeps write(2) out until the page cache is truncated. Does nothing
-  /// while the kernel's attributes are valid, or on a read-only mount.
-  void fetch_attributes_locked() const;
+  /// while the kernel's attributes are valid. Returns false if the kernel has refused, as on a read-only mount.
+  bool fetch_attributes_locked() const;
 
  private:
   const int descriptor_;

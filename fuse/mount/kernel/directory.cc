@@ -74,6 +74,9 @@ awaitable<Result<std::string>> Directory::read(Listing listing, std::uint64_t co
     CO_TRY_VOID(co_await read_page(listing, cookie, bytes_max, looked_up));
     at = 0;
   }
+  // A smaller size must reach the kernel under the inode's lock (page_cache/kernel_sizes.h).
+  for (auto& entry : page_)
+    if (listing == Listing::attributes && files_.is_writable(entry.ino)) entry.attr.reset();
   const auto believable = [&](const DirectoryEntry& entry) {
     return listing == Listing::attributes && entry.attr ? files_.believable(*entry.attr, ino_, entry.name) : Duration();
   };

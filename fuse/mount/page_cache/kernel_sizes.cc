@@ -1,8 +1,11 @@
 #include "fuse/mount/page_cache/kernel_sizes.h"
 
 #include <spdlog/spdlog.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <csignal>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -11,6 +14,7 @@
 
 #include "fuse/mount/caller/kernel_file.h"
 #include "fuse/mount/caller/rights.h"
+#include "fuse/mount/caller/system_call.h"
 #include "fuse/mount/kernel/attributes.h"
 #include "proto/base/at_end.h"
 
@@ -20,17 +24,21 @@ namespace {
 /// An invalidation may cross the reply with the attributes too.
 constexpr int kFetchAttempts = 40;
 constexpr Duration kPeekAfterMin = 200us, kPeekAfterMax = 20ms;
-/// A write that holds the inode's lock may be waiting for a page of the read, so the read's wait is bounded.
-constexpr int kReadLooksMax = 50;
-constexpr Duration kReadLookEvery = 10ms;
+/// Waits are bounded, because the holder of the inode's lock may be waiting for the read's page or for the reply.
+constexpr int kReadLooksMax = 50, kReplyLooksMax = 10;
+constexpr Duration kLoweringLookEvery = 10ms;
 constexpr Duration kTruncationWaitMax = 100ms;
+
+bool is_own_thread(pid_t thread) {
+  return thread > 0 && tgkill(getpid(), thread, 0) == 0;
+}
 }  // namespace
 
 /// One attempt to lower a size. The Invalidator's threads share it with the event loop.
 class KernelSizes::Probe {
  public:
-  Probe(FileId file, std::uint64_t size_max, Locking locking)
-      : file_(std::move(file)), size_max_(size_max), locking_(locking) {}
+  Probe(FileId file, const FileSystem::OpenState& state)
+      : file_(std::move(file)), size_max_(state.size), is_writable_(state.is_writable) {}
 
   const FileId& file() const { return file_; }
   /// Has a value after a fetch() that has reached the file.
@@ -43,10 +51,7 @@ class KernelSizes::Probe {
       const std::lock_guard lock(mutex_);
       path_ = opened->path();
     }
-    if (locking_ == Locking::inode)
-      opened->fetch_attributes_locked();
-    else
-      opened->fetch_attributes();
+    if (!is_writable_ || !opened->fetch_attributes_locked()) opened->fetch_attributes();
     size_ = opened->cached_size();
   }
   /// Returns the kernel's size while another thread is in fetch().
@@ -59,7 +64,7 @@ class KernelSizes::Probe {
  private:
   const FileId file_;
   const std::uint64_t size_max_;
-  const Locking locking_;
+  const bool is_writable_;
   mutable std::mutex mutex_;
   std::string path_;  ///< Guarded by `mutex_`.
   std::optional<std::uint64_t> size_;
@@ -120,7 +125,7 @@ awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_drop
   if (inodes_.may_have_inherited_size(ino)) inodes_.note_size(ino, UINT64_MAX);
   // Another caller's attempt may fail where this thread's descriptor leads to the file.
   for (bool has_tried = false; !has_tried && may_be_too_large(ino);) {
-    has_tried = begin_lowering(ino, thread, Locking::none);
+    has_tried = begin_lowering(ino, thread);
     while (lowering_.contains(ino)) co_await lowered_.wait();
   }
   if (may_be_too_large(ino))
@@ -130,14 +135,22 @@ awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_drop
 }
 
 awaitable<bool> KernelSizes::lower_for_read(Ino ino, pid_t thread) {
+  return wait_until_lowered(ino, thread, kReadLooksMax);
+}
+
+awaitable<void> KernelSizes::lower_for_reply(Ino ino, pid_t thread, bool names_handle) {
+  if (!files_.is_writable(ino) || is_own_thread(thread)) co_return;
+  // lseek(2) holds the inode's lock itself.
+  if (const auto call = system_call_of(thread); names_handle && (!call || call->number == SYS_lseek)) co_return;
+  co_await wait_until_lowered(ino, thread, kReplyLooksMax);
+}
+
+awaitable<bool> KernelSizes::wait_until_lowered(Ino ino, pid_t thread, int looks_max) {
   bool has_tried = false;
   for (int look = 0; may_be_too_large(ino);) {
-    if (!has_tried) {
-      const bool is_writable = files_.open_state(ino).value_or(FileSystem::OpenState()).is_writable;
-      has_tried = begin_lowering(ino, thread, is_writable ? Locking::inode : Locking::none);
-    }
-    if (!lowering_.contains(ino) || look == kReadLooksMax) co_return false;
-    if (co_await lowered_.wait_for(runtime_, kReadLookEvery)) continue;
+    has_tried = has_tried || begin_lowering(ino, thread);
+    if (!lowering_.contains(ino) || look == looks_max) co_return false;
+    if (co_await lowered_.wait_for(runtime_, kLoweringLookEvery)) continue;
     // The time for which the kernel's request waits for the ring does not count.
     if (!co_await files_.get_attributes(ino)) co_return false;
     ++look;
@@ -163,22 +176,22 @@ awaitable<void> KernelSizes::wait_for_truncation(Ino ino) {
     co_await lowered_.wait_for(runtime_, until - runtime_.now());
 }
 
-bool KernelSizes::begin_lowering(Ino ino, pid_t thread, Locking locking) {
+bool KernelSizes::begin_lowering(Ino ino, pid_t thread) {
   if (!lowering_.try_emplace(ino, Phase::fetching).second) return false;
-  tasks_.spawn("lower the kernel's size of a file", lower(ino, thread, locking));
+  tasks_.spawn("lower the kernel's size of a file", lower(ino, thread));
   return true;
 }
 
-awaitable<void> KernelSizes::lower(Ino ino, pid_t thread, Locking locking) {
+awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
   const AtEnd end([&] {
     lowering_.erase(ino);
     lowered_.notify_all();
   });
   for (int attempt = 0; attempt < kFetchAttempts && may_be_too_large(ino); ++attempt) {
     const auto file = files_.open_state(ino).value_or(FileSystem::OpenState());
-    const auto probe = std::make_shared<Probe>(FileId{device_, files_.st_ino_of(ino)}, file.size, locking);
+    const auto probe = std::make_shared<Probe>(FileId{device_, files_.st_ino_of(ino)}, file);
     // A recall has usually expired the attributes, without which the locked fetch does nothing.
-    if (attempt > 0 && locking == Locking::inode) invalidator_.forget_attributes(ino);
+    if (attempt > 0 && file.is_writable) invalidator_.forget_attributes(ino);
     const OneShot<Nothing> fetched;
     tasks_.spawn("have the kernel fetch a file's size", fetch(ino, thread, probe, fetched));
     // The kernel sets the size first, and then the fetch may wait for the pages of the read that waits here.

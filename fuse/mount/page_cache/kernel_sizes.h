@@ -6,6 +6,8 @@
 // - No notification lowers a size, and with one that is too large a program gets zeros (fuse_read_update_size). So
 //   before a lock is granted or a short read is answered, the kernel is made to fetch the attributes until it has the
 //   right size. KernelInodes knows when that may be needed.
+// - The kernel truncates its page cache some time after it has lowered a size, and zeroes what a program has written
+//   meanwhile, even before the mount gets it. So a file that is open for writing is lowered under its inode's lock.
 //
 // Owner: Operations. stop() before the Invalidator's. Thread: the Runtime's.
 // Limits: to lower a size, /proc must show the caller's descriptor, or the mount must be able to enter its mount point.
@@ -43,6 +45,8 @@ class KernelSizes {
   bool may_be_too_large(Ino ino) const;
   /// Lowers the size for a short read, whose pages are locked. Returns false if the size may still be too large.
   awaitable<bool> lower_for_read(Ino ino, pid_t thread);
+  /// Lowers the size of a file that is open for writing, before a reply with its attributes would.
+  awaitable<void> lower_for_reply(Ino ino, pid_t thread, bool names_handle);
   /// Call this after lower_for_read() has failed. It fails if the kernel could show a lock holder the padding.
   Result<void> check_short_read(Ino ino);
   /// After it has lowered the size for a read, the kernel truncates its page cache, and would also zero the bytes of a
@@ -61,9 +65,6 @@ class KernelSizes {
   static constexpr std::size_t kFilesMax = 1024;
   /// Each takes one of the Invalidator's threads, and the reply that it waits for may need another.
   static constexpr std::size_t kFetchesMax = kInvalidatorThreads / 8;
-  /// With `inode` the kernel fetches under the inode's lock. A read's program may write next, and the kernel would zero
-  /// those bytes if it were still truncating.
-  enum class Locking : std::uint8_t { none, inode };
   enum class Phase : std::uint8_t { fetching, truncating };
   class Probe;
   struct Summary {
@@ -72,9 +73,10 @@ class KernelSizes {
   };
   static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
 
+  awaitable<bool> wait_until_lowered(Ino ino, pid_t thread, int looks_max);
   /// Returns false if the file is being lowered already.
-  bool begin_lowering(Ino ino, pid_t thread, Locking locking);
-  awaitable<void> lower(Ino ino, pid_t thread, Locking locking);
+  bool begin_lowering(Ino ino, pid_t thread);
+  awaitable<void> lower(Ino ino, pid_t thread);
   /// Goes by a file handle or an alias if no descriptor of the thread leads to the file.
   awaitable<void> fetch(Ino ino, pid_t thread, std::shared_ptr<Probe> probe, OneShot<Nothing> fetched);
   // These two return true if the kernel's size is small enough.

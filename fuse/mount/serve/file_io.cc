@@ -48,7 +48,7 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
   }
   // It is not known whether the kernel would still take these bytes, and the twins have to match its pages.
   if (files_.is_abandoned(request.number())) co_return request.finish(EINTR);
-  if (!is_writable(ino))
+  if (!files_.is_writable(ino))
     twins_.forget(ino);
   else if (to == Destination::page_cache)
     twins_.filled(ino, {offset, offset + size}, bytes->view(), generation);

@@ -65,6 +65,7 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   if (!attr) co_return fail_lookup(request, {dir, name}, attr.error());
   // A directory that was moved out of the subtree must not lead to the ring's root, whose number is the top's node ID.
   if (attr->ino() == kRootIno && subtree_.top() != kRootIno) co_return request.finish(ESTALE);
+  if (sizes_.may_be_too_large(attr->ino())) co_await sizes_.lower_for_reply(attr->ino(), thread, false);
   if (request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
     const auto answer = co_await moved_names_.check(*attr, {dir, name}, thread);
     if (answer == MovedNames::Answer::absent) co_return request.finish(ENOENT);
@@ -88,6 +89,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
   }
   // fstat(2) names no handle, and shows the reply's size also if the kernel ignores it.
   if (attr && attr->type() == wire::FILE_REGULAR) {
+    if (sizes_.may_be_too_large(ino)) co_await sizes_.lower_for_reply(ino, request.process(), handle != 0);
     const bool may_raise = handle != 0 || sizes_.has_only_grown(*attr);
     if (handle == 0) sizes_.note_reply(*attr);
     if (may_raise) co_await sizes_.raise(ino, false);
@@ -328,7 +330,7 @@ static bool is_lmdb_lock(const KernelInodes& inodes, Ino ino, const wire::FileLo
 
 awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::FileLock lock, bool waits) {
   const bool is_unlock = lock.type() == wire::FileLock::NONE;
-  lock.set_mapped(is_lmdb_lock(inodes_, ino, lock) && is_writable(ino));
+  lock.set_mapped(is_lmdb_lock(inodes_, ino, lock) && files_.is_writable(ino));
   Result<bool> old = false;
   if (waits) {
     Interruptible signals(request);

@@ -142,7 +142,6 @@ class Operations {
   awaitable<void> release_handle(Ino ino, Handle handle);
   void describe(fuse_file_info& info, const Opened& opened, CallNumber call, bool maps_direct_files);
 
-  bool is_writable(Ino ino) const { return files_.open_state(ino).value_or(FileSystem::OpenState()).is_writable; }
   ShownAs shown_as(Ino ino) const { return {.node = subtree_.node_of(ino), .st_ino = files_.st_ino_of(ino)}; }
   /// Returns the caller with its process, by which the trash tells one `rm -r` from other removals.
   Caller caller_of(const Request& request);

@@ -181,6 +181,7 @@ def a_reader_gets_no_zeros_after_a_truncation():
             while not is_done.wait(0.0003):
                 os.pread(file.fileno(), PAGE, 2 * PAGE)
                 os.pwrite(file.fileno(), b"x", 0)
+                os.fstat(file.fileno())
 
     open(paths[0], "wb").close()
     at_once(truncate_and_read, recall, use_locally)
