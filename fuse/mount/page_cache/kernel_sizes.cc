@@ -97,10 +97,8 @@ awaitable<void> KernelSizes::raise(Ino ino, bool were_pages_dropped) {
   if (invalidator_.has_background_drop(ino)) co_await invalidator_.drop_pages_if_any(ino);
   file = files_.open_state(ino);
   if (!file || file->size == 0) co_return;
-  // A measurement during the raise may reset the bound, so it is noted again afterwards.
   inodes_.note_size(ino, file->size);
   co_await invalidator_.raise_size(ino, file->size);
-  inodes_.note_size(ino, file->size);
   size_raised_at_.put(ino, file->version);
 }
 
@@ -120,8 +118,6 @@ awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_drop
   const auto file = files_.open_state(ino);
   if (file && file->grants_locks && file->has_changed) std::ignore = co_await files_.get_attributes(ino);
   co_await raise(ino, were_pages_dropped);
-  // A raise in flight may have the size from before the truncation.
-  co_await invalidator_.wait_for_raise(ino);
   if (inodes_.may_have_inherited_size(ino)) inodes_.note_size(ino, UINT64_MAX);
   // Another caller's attempt may fail where this thread's descriptor leads to the file.
   for (bool has_tried = false; !has_tried && may_be_too_large(ino);) {
@@ -188,6 +184,8 @@ awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
     lowered_.notify_all();
   });
   for (int attempt = 0; attempt < kFetchAttempts && may_be_too_large(ino); ++attempt) {
+    // A raise in flight may have the size from before the truncation.
+    co_await invalidator_.wait_for_raise(ino);
     const auto file = files_.open_state(ino).value_or(FileSystem::OpenState());
     const auto probe = std::make_shared<Probe>(FileId{device_, files_.st_ino_of(ino)}, file);
     // A recall has usually expired the attributes, without which the locked fetch does nothing.
