@@ -7,6 +7,7 @@ chordfs_library(chordfs_mount
     kernel/attributes.cc kernel/directory.cc kernel/flags.cc kernel/kernel_inodes.cc kernel/moved_names.cc
     kernel/newer_protocol.cc kernel/owners.cc kernel/request.cc kernel/subtree.cc kernel/whole_write.cc
     page_cache/direct_reads.cc page_cache/direct_writes.cc page_cache/kernel_sizes.cc page_cache/page_twins.cc
+    page_cache/size_probe.cc
     restart/fd_passing.cc restart/keeper.cc restart/kept.cc restart/line.cc restart/memory_file.cc restart/receive_buffer.cc
     restart/private_device.cc restart/replace.cc restart/unanswered.cc
     serve/call_trace.cc serve/callbacks.cc serve/interrupted_calls.cc serve/operations.cc serve/serve.cc serve/session.cc

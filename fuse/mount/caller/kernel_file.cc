@@ -47,8 +47,9 @@ KernelFile::Ptr adopt(int opened, const FileId& file) {
 
 /// The mount may have been moved, be left only as a bind mount, or lie below another one. So this tries each of its
 /// mount points, until `open_below` finds the file below the descriptor of one.
-KernelFile::Ptr try_mount_points(const std::string& device, int flags, const auto& open_below) {
+KernelFile::Ptr try_mount_points(const std::string& device, MountPoints mounts, int flags, const auto& open_below) {
   for (const auto& mount : read_mount_table()) {
+    if (mounts == MountPoints::writable && mount.flags.starts_with("ro")) continue;
     if (mount.device != device || !cached_status(AT_FDCWD, mount.point, AT_NO_AUTOMOUNT, device)) continue;
     const int top = open(mount.point.c_str(), flags | O_DIRECTORY | O_CLOEXEC);
     if (top < 0) continue;
@@ -83,12 +84,13 @@ KernelFile::Ptr KernelFile::by_thread(pid_t thread, const FileId& file) {
   return nullptr;
 }
 
-KernelFile::Ptr KernelFile::by_handle(const FileHandle& handle, const FileId& file) {
-  return try_mount_points(file.device, O_RDONLY, [&](int top) { return adopt(open_by_handle(top, handle), file); });
+KernelFile::Ptr KernelFile::by_handle(const FileHandle& handle, const FileId& file, MountPoints mounts) {
+  return try_mount_points(file.device, mounts, O_RDONLY,
+                          [&](int top) { return adopt(open_by_handle(top, handle), file); });
 }
 
-KernelFile::Ptr KernelFile::by_alias(const std::string& alias, const FileId& file) {
-  return try_mount_points(file.device, O_PATH, [&](int top) {
+KernelFile::Ptr KernelFile::by_alias(const std::string& alias, const FileId& file, MountPoints mounts) {
+  return try_mount_points(file.device, mounts, O_PATH, [&](int top) {
     auto found = adopt(openat(top, alias.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC), file);
     // This second lookup fails, so the kernel drops the dentry, which would keep an unlinked file in use.
     std::ignore = cached_status(top, alias, AT_SYMLINK_NOFOLLOW, file.device);
@@ -110,15 +112,15 @@ std::optional<std::uint64_t> KernelFile::cached_size() const {
   return status.stx_size;
 }
 
-void KernelFile::fetch_attributes() const {
+bool KernelFile::fetch_attributes() const {
   struct statx status{};
-  statx(descriptor_, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &status);
+  return statx(descriptor_, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &status) == 0;
 }
 
 /// vfs_removexattr() checks the permissions under the inode's lock, and for that fuse_permission() fetches expired
-/// attributes. The mount then refuses the name, which is in no namespace of Linux.
+/// attributes. Unless the check fails, the mount then refuses the name, which is in no namespace of Linux.
 bool KernelFile::fetch_attributes_locked() const {
-  return removexattr(path().c_str(), "chordfs.none") != 0 && errno == EOPNOTSUPP;
+  return removexattr(path().c_str(), "chordfs.none") != 0 && (errno == EOPNOTSUPP || errno == EACCES);
 }
 
 }  // namespace chordfs::mount

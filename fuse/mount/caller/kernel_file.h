@@ -22,6 +22,8 @@ struct FileHandle {
   std::uint64_t node = 0, generation = 0;
 };
 
+enum class MountPoints : std::uint8_t { any, writable };
+
 class KernelFile {
  public:
   using Ptr = std::unique_ptr<const KernelFile>;
@@ -31,10 +33,10 @@ class KernelFile {
   /// Goes through /proc/TID/fd, so the thread must have the file open, and the mount must be allowed to see that.
   static Ptr by_thread(pid_t thread, const FileId& file);
   /// Needs CAP_DAC_READ_SEARCH and a mount point in this namespace.
-  static Ptr by_handle(const FileHandle& handle, const FileId& file);
+  static Ptr by_handle(const FileHandle& handle, const FileId& file, MountPoints mounts);
   /// Looks up an alias (kernel/inode_aliases.h) below such a mount point. That needs search permission, and waits for
   /// changes of that directory.
-  static Ptr by_alias(const std::string& alias, const FileId& file);
+  static Ptr by_alias(const std::string& alias, const FileId& file, MountPoints mounts);
 
   explicit KernelFile(int descriptor) : descriptor_(descriptor) {}
   ~KernelFile();
@@ -48,9 +50,9 @@ class KernelFile {
   /// Makes no request, and waits for nothing.
   std::optional<std::uint64_t> cached_size() const;
   /// The kernel asks for the attributes, sets the size, and then waits for locked pages to truncate its page cache.
-  void fetch_attributes() const;
+  bool fetch_attributes() const;
   /// Does the same under the inode's lock, which keeps write(2) out until the page cache is truncated. Does nothing
-  /// while the kernel's attributes are valid. Returns false if the kernel has refused, as on a read-only mount.
+  /// while the kernel's attributes are valid. Returns false if the kernel cannot, as on a read-only mount.
   bool fetch_attributes_locked() const;
 
  private:

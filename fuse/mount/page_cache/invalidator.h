@@ -136,11 +136,8 @@ class Invalidator {
     void release();
     /// Something was written past these pages since the last call: what was read for them is to be read again.
     bool is_old() { return owner_ && std::exchange(range_->old, false); }
-    /// The kernel ignores the end of file in the reply to a read that an invalidation has crossed, and shows the
-    /// padding up to its outdated size.
-    bool is_crossed() const { return owner_ && (range_->skipped || owner_->has_background_drop(file_->first)); }
-    /// Call this before a short reply to a crossed read. Returns false if the read is to fail instead, which has the
-    /// kernel repeat it.
+    /// Call this before a short reply whose padding the kernel might show. Returns false if the read is to fail
+    /// instead, which has the kernel repeat it.
     awaitable<bool> prepare_short_reply();
 
    private:

@@ -6,13 +6,10 @@
 
 #include <algorithm>
 #include <csignal>
-#include <memory>
-#include <mutex>
 #include <optional>
 #include <tuple>
 #include <utility>
 
-#include "fuse/mount/caller/kernel_file.h"
 #include "fuse/mount/caller/rights.h"
 #include "fuse/mount/caller/system_call.h"
 #include "fuse/mount/kernel/attributes.h"
@@ -23,9 +20,9 @@ namespace chordfs::mount {
 namespace {
 /// An invalidation may cross the reply with the attributes too.
 constexpr int kFetchAttempts = 40;
-constexpr Duration kPeekAfterMin = 200us, kPeekAfterMax = 20ms;
-/// Waits are bounded, because the holder of the inode's lock may be waiting for the read's page or for the reply.
-constexpr int kReadLooksMax = 50, kReplyLooksMax = 10;
+constexpr Duration kPeekAfterMin = 200us, kPeekAfterMax = 10ms;
+/// The holder of the inode's lock may be waiting for the very read or reply that waits for the probe.
+constexpr Duration kBlockedReplyMax = 50ms, kReplyWaitMax = 2s, kBlockedLockMax = 1s;
 constexpr Duration kLoweringLookEvery = 10ms;
 constexpr Duration kTruncationWaitMax = 100ms;
 
@@ -34,48 +31,13 @@ bool is_own_thread(pid_t thread) {
 }
 }  // namespace
 
-/// One attempt to lower a size. The Invalidator's threads share it with the event loop.
-class KernelSizes::Probe {
- public:
-  Probe(FileId file, const FileSystem::OpenState& state)
-      : file_(std::move(file)), size_max_(state.size), is_writable_(state.is_writable) {}
-
-  const FileId& file() const { return file_; }
-  /// Has a value after a fetch() that has reached the file.
-  std::optional<std::uint64_t> size() const { return size_; }
-
-  void fetch(const KernelFile::Ptr& opened) {
-    size_ = opened ? opened->cached_size() : std::nullopt;
-    if (!size_ || *size_ <= size_max_) return;
-    {
-      const std::lock_guard lock(mutex_);
-      path_ = opened->path();
-    }
-    if (!is_writable_ || !opened->fetch_attributes_locked()) opened->fetch_attributes();
-    size_ = opened->cached_size();
-  }
-  /// Returns the kernel's size while another thread is in fetch().
-  std::optional<std::uint64_t> peek() const {
-    const std::lock_guard lock(mutex_);
-    const auto opened = KernelFile::by_path(path_, file_);
-    return opened ? opened->cached_size() : std::nullopt;
-  }
-
- private:
-  const FileId file_;
-  const std::uint64_t size_max_;
-  const bool is_writable_;
-  mutable std::mutex mutex_;
-  std::string path_;  ///< Guarded by `mutex_`.
-  std::optional<std::uint64_t> size_;
-};
-
 void KernelSizes::start(std::string device) {
   device_ = std::move(device);
   may_open_by_handle_ = may_open_by_handle();
 }
 
 awaitable<void> KernelSizes::stop() {
+  // The tasks are not cancelled, because their threads refer to them.
   device_.clear();
   co_await tasks_.join();
 }
@@ -118,12 +80,13 @@ awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_drop
   const auto file = files_.open_state(ino);
   if (file && file->grants_locks && file->has_changed) std::ignore = co_await files_.get_attributes(ino);
   co_await raise(ino, were_pages_dropped);
-  if (inodes_.may_have_inherited_size(ino)) inodes_.note_size(ino, UINT64_MAX);
-  // Another caller's attempt may fail where this thread's descriptor leads to the file.
-  for (bool has_tried = false; !has_tried && may_be_too_large(ino);) {
-    has_tried = begin_lowering(ino, thread);
-    while (lowering_.contains(ino)) co_await lowered_.wait();
-  }
+  const auto bound = inodes_.size_max(ino);
+  const bool is_inherited = inodes_.may_have_inherited_size(ino);
+  if (is_inherited) inodes_.note_size(ino, UINT64_MAX);
+  // A file that cannot be reached gives errors only if it is known to have shrunk, or was open in an earlier worker.
+  if (!co_await wait_until_lowered(ino, thread, {kBlockedLockMax, Duration::max()}) && is_inherited)
+    inodes_.set_size_max(ino, bound);
+  while (is_truncating(ino)) co_await lowered_.wait();
   if (may_be_too_large(ino))
     invalidator_.watch(ino);
   else
@@ -131,25 +94,32 @@ awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_drop
 }
 
 awaitable<bool> KernelSizes::lower_for_read(Ino ino, pid_t thread) {
-  return wait_until_lowered(ino, thread, kReadLooksMax);
+  return wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax});
 }
 
 awaitable<void> KernelSizes::lower_for_reply(Ino ino, pid_t thread, bool names_handle) {
   if (!files_.is_writable(ino) || is_own_thread(thread)) co_return;
   // lseek(2) holds the inode's lock itself.
   if (const auto call = system_call_of(thread); names_handle && (!call || call->number == SYS_lseek)) co_return;
-  co_await wait_until_lowered(ino, thread, kReplyLooksMax);
+  co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax});
 }
 
-awaitable<bool> KernelSizes::wait_until_lowered(Ino ino, pid_t thread, int looks_max) {
+awaitable<bool> KernelSizes::wait_until_lowered(Ino ino, pid_t thread, Patience patience) {
+  // Another caller's attempt may fail where this thread's descriptor leads to the file.
   bool has_tried = false;
-  for (int look = 0; may_be_too_large(ino);) {
-    has_tried = has_tried || begin_lowering(ino, thread);
-    if (!lowering_.contains(ino) || look == looks_max) co_return false;
-    if (co_await lowered_.wait_for(runtime_, kLoweringLookEvery)) continue;
+  for (Duration waited{}; may_be_too_large(ino);) {
+    if (!has_tried && lowering_.try_emplace(ino).second) {
+      has_tried = true;
+      tasks_.spawn("lower the kernel's size of a file", lower(ino, thread));
+    }
+    const auto lowering = lowering_.find(ino);
+    if (lowering == lowering_.end() || lowering->second.blocked_for >= patience.blocked || waited >= patience.all)
+      co_return false;
+    const auto began = runtime_.now();
+    const bool is_woken = co_await lowered_.wait_for(runtime_, kLoweringLookEvery);
+    waited += runtime_.now() - began;
     // The time for which the kernel's request waits for the ring does not count.
-    if (!co_await files_.get_attributes(ino)) co_return false;
-    ++look;
+    if (!is_woken && !co_await files_.get_attributes(ino)) co_return false;
   }
   co_return true;
 }
@@ -167,15 +137,8 @@ Result<void> KernelSizes::check_short_read(Ino ino) {
 }
 
 awaitable<void> KernelSizes::wait_for_truncation(Ino ino) {
-  const auto is_truncating = [&] { return lowering_.contains(ino) && lowering_.at(ino) == Phase::truncating; };
-  for (const auto until = runtime_.now() + kTruncationWaitMax; is_truncating() && runtime_.now() < until;)
+  for (const auto until = runtime_.now() + kTruncationWaitMax; is_truncating(ino) && runtime_.now() < until;)
     co_await lowered_.wait_for(runtime_, until - runtime_.now());
-}
-
-bool KernelSizes::begin_lowering(Ino ino, pid_t thread) {
-  if (!lowering_.try_emplace(ino, Phase::fetching).second) return false;
-  tasks_.spawn("lower the kernel's size of a file", lower(ino, thread));
-  return true;
 }
 
 awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
@@ -183,52 +146,46 @@ awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
     lowering_.erase(ino);
     lowered_.notify_all();
   });
+  const auto turn = co_await probes_.acquire();
+  std::optional<FileHandle> handle;
+  if (may_open_by_handle_)
+    if (const auto attr = co_await files_.get_attributes(ino)) handle = FileHandle{ino, generation_of(*attr)};
   for (int attempt = 0; attempt < kFetchAttempts && may_be_too_large(ino); ++attempt) {
     // A raise in flight may have the size from before the truncation.
     co_await invalidator_.wait_for_raise(ino);
     const auto file = files_.open_state(ino).value_or(FileSystem::OpenState());
-    const auto probe = std::make_shared<Probe>(FileId{device_, files_.st_ino_of(ino)}, file);
     // A recall has usually expired the attributes, without which the locked fetch does nothing.
     if (attempt > 0 && file.is_writable) invalidator_.forget_attributes(ino);
-    const OneShot<Nothing> fetched;
-    tasks_.spawn("have the kernel fetch a file's size", fetch(ino, thread, probe, fetched));
-    // The kernel sets the size first, and then the fetch may wait for the pages of the read that waits here.
-    for (auto wait = kPeekAfterMin; !co_await fetched.wait_for(runtime_, wait);
-         wait = std::min(2 * wait, kPeekAfterMax))
-      if (lowering_.at(ino) == Phase::fetching && co_await peek(ino, probe)) {
-        lowering_.at(ino) = Phase::truncating;
-        lowered_.notify_all();
-      }
-    if (!probe->size() || lowering_.at(ino) == Phase::truncating) co_return;
-    if (note_measured(ino, probe->size(), file.generation)) co_return;
+    const auto alias = aliases_.add(ino);
+    SizeProbe probe({{device_, files_.st_ino_of(ino)}, thread, handle, alias, file.size, file.is_writable});
+    const OneShot<Nothing> ended;
+    tasks_.spawn("probe the kernel's size of a file", run(probe, ended));
+    co_await follow(ino, probe, ended);
+    aliases_.take(alias);
+    if (!probe.size() || is_truncating(ino) || note_measured(ino, probe.size(), file.generation)) co_return;
   }
 }
 
-awaitable<void> KernelSizes::fetch(Ino ino, pid_t thread, std::shared_ptr<Probe> probe, OneShot<Nothing> fetched) {
-  const AtEnd end([&] { fetched.set({}); });
-  {
-    const auto turn = co_await fetches_by_descriptor_.acquire();
-    co_await invalidator_.call([=] { probe->fetch(KernelFile::by_thread(thread, probe->file())); });
-  }
-  if (probe->size()) co_return;
-  const auto turn = co_await fetches_by_mount_point_.acquire();
-  if (may_open_by_handle_) {
-    const auto attr = co_await files_.get_attributes(ino);
-    if (!attr) co_return;
-    const FileHandle handle{ino, generation_of(*attr)};
-    co_await invalidator_.call([=] { probe->fetch(KernelFile::by_handle(handle, probe->file())); });
-    if (probe->size()) co_return;
-  }
-  const auto alias = aliases_.add(ino);
-  const AtEnd taken([&] { aliases_.take(alias); });
-  co_await invalidator_.call([=] { probe->fetch(KernelFile::by_alias(alias, probe->file())); });
+awaitable<void> KernelSizes::run(SizeProbe& probe, OneShot<Nothing> ended) {
+  co_await apart(runtime_, [&] { probe.run(); });
+  ended.set({});
 }
 
-awaitable<bool> KernelSizes::peek(Ino ino, std::shared_ptr<Probe> probe) {
-  const auto generation = files_.open_state(ino).value_or(FileSystem::OpenState()).generation;
-  const auto size = std::make_shared<std::optional<std::uint64_t>>();
-  co_await invalidator_.call([=] { *size = probe->peek(); });
-  co_return note_measured(ino, *size, generation);
+/// The kernel sets the size first, and then the probe may wait for the pages of the read that waits for it.
+awaitable<void> KernelSizes::follow(Ino ino, const SizeProbe& probe, OneShot<Nothing> ended) {
+  auto& lowering = lowering_.at(ino);
+  for (auto wait = kPeekAfterMin; !co_await ended.wait_for(runtime_, wait); wait = std::min(2 * wait, kPeekAfterMax)) {
+    if (lowering.is_truncating) continue;
+    // A write that the mount is serving will release the lock.
+    const bool is_blocked = probe.waits_for_lock() && !writes_.contains(ino);
+    const auto generation = files_.open_state(ino).value_or(FileSystem::OpenState()).generation;
+    std::optional<std::uint64_t> size;
+    co_await invalidator_.call([&] { size = probe.peek(); });
+    lowering.is_truncating = note_measured(ino, size, generation);
+    lowering.blocked_for = is_blocked && !lowering.is_truncating ? lowering.blocked_for + wait : 0s;
+    if (lowering.is_truncating) lowered_.notify_all();
+  }
+  lowering.blocked_for = 0s;
 }
 
 bool KernelSizes::note_measured(Ino ino, std::optional<std::uint64_t> size, std::uint64_t generation) {

@@ -17,8 +17,8 @@
 #include <array>
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "fuse/fs/filesystem.h"
@@ -26,6 +26,8 @@
 #include "fuse/mount/kernel/kernel_inodes.h"
 #include "fuse/mount/page_cache/direct_reads.h"
 #include "fuse/mount/page_cache/invalidator.h"
+#include "fuse/mount/page_cache/size_probe.h"
+#include "proto/base/at_end.h"
 
 namespace chordfs::mount {
 
@@ -54,6 +56,10 @@ class KernelSizes {
   awaitable<void> wait_for_truncation(Ino ino);
   /// The kernel gets these attributes.
   void note_reply(const wire::Attr& attr) { replied_.put(attr.ino(), summary_of(attr)); }
+  /// The result lasts while a write is served.
+  [[nodiscard]] auto writing(Ino ino) {
+    return AtEnd([this, entry = writes_.insert(ino)] { writes_.erase(entry); });
+  }
   /// The kernel is told that a program has written up to this byte.
   void note_write(Ino ino, std::uint64_t end);
   /// A raise makes the kernel ignore the reply, which it needs for a smaller size and for its permission checks.
@@ -63,25 +69,27 @@ class KernelSizes {
 
  private:
   static constexpr std::size_t kFilesMax = 1024;
-  /// Each takes one of the Invalidator's threads, and the reply that it waits for may need another.
-  static constexpr std::size_t kFetchesMax = kInvalidatorThreads / 8;
-  enum class Phase : std::uint8_t { fetching, truncating };
-  class Probe;
+  /// Each takes a thread.
+  static constexpr std::size_t kProbesMax = 256;
+  struct Lowering {
+    Duration blocked_for{};      ///< For so long the probe has been waiting for the inode's lock.
+    bool is_truncating = false;  ///< The size is right.
+  };
+  struct Patience {
+    Duration blocked, all;
+  };
   struct Summary {
     std::uint64_t size = 0;
     std::array<std::uint32_t, 3> permissions{};
   };
   static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
 
-  awaitable<bool> wait_until_lowered(Ino ino, pid_t thread, int looks_max);
-  /// Returns false if the file is being lowered already.
-  bool begin_lowering(Ino ino, pid_t thread);
+  bool is_truncating(Ino ino) const { return lowering_.contains(ino) && lowering_.at(ino).is_truncating; }
+  awaitable<bool> wait_until_lowered(Ino ino, pid_t thread, Patience patience);
   awaitable<void> lower(Ino ino, pid_t thread);
-  /// Goes by a file handle or an alias if no descriptor of the thread leads to the file.
-  awaitable<void> fetch(Ino ino, pid_t thread, std::shared_ptr<Probe> probe, OneShot<Nothing> fetched);
-  // These two return true if the kernel's size is small enough.
-  awaitable<bool> peek(Ino ino, std::shared_ptr<Probe> probe);
-  /// `generation` is the file's before the measurement.
+  awaitable<void> run(SizeProbe& probe, OneShot<Nothing> ended);
+  awaitable<void> follow(Ino ino, const SizeProbe& probe, OneShot<Nothing> ended);
+  /// Returns true if the kernel's size is small enough. `generation` is the file's before the measurement.
   bool note_measured(Ino ino, std::optional<std::uint64_t> size, std::uint64_t generation);
 
   FileSystem& files_;
@@ -92,11 +100,11 @@ class KernelSizes {
   std::string device_;
   bool may_open_by_handle_ = false, has_warned_ = false;
   InodeAliases aliases_{runtime_};
-  /// The second kind also waits for the top directory, and must not hold up the first.
-  Semaphore fetches_by_descriptor_{kFetchesMax}, fetches_by_mount_point_{kFetchesMax};
+  Semaphore probes_{kProbesMax};
   Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.
   Lru<Ino, Summary> replied_{kFilesMax};
-  std::map<Ino, Phase> lowering_;
+  std::map<Ino, Lowering> lowering_;
+  std::multiset<Ino> writes_;
   Signal lowered_;
   TaskGroup tasks_{runtime_};
 };

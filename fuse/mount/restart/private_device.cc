@@ -27,13 +27,23 @@ std::vector<int> unneeded_descriptors() {
       found.push_back(std::stoi(one->path().filename().native()));
   return found;
 }
-}  // namespace
 
-void use_private_device(int device) {
-  if (access(kOwnDescriptors, R_OK) != 0 || unshare(CLONE_FILES) != 0) return;
+/// Returns false if the thread still shares its descriptor table.
+bool keep_only(int kept) {
+  if (access(kOwnDescriptors, R_OK) != 0 || unshare(CLONE_FILES) != 0) return false;
   // Copies of sockets would keep connections open.
   for (const int descriptor : unneeded_descriptors())
-    if (descriptor != device) close(descriptor);
+    if (descriptor != kept) close(descriptor);
+  return true;
+}
+}  // namespace
+
+void close_inherited_descriptors() {
+  keep_only(-1);
+}
+
+void use_private_device(int device) {
+  if (!keep_only(device)) return;
   const int clone = open("/dev/fuse", O_RDWR | O_CLOEXEC);
   if (clone < 0) return;
   auto original = static_cast<std::uint32_t>(device);

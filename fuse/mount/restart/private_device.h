@@ -9,5 +9,7 @@ namespace chordfs::mount {
 /// of the other threads then closes the original, which fails the requests that were read from it. Afterwards the
 /// thread can only notify the kernel and wake the event loop. Where a clone is not permitted, it keeps the original.
 void use_private_device(int device);
+/// The same for a thread that sends no notification, and so keeps no device.
+void close_inherited_descriptors();
 
 }  // namespace chordfs::mount

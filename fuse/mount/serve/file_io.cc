@@ -42,9 +42,8 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
   if (may_be_padded()) {
     if (const auto safe = is_all_direct_ ? Result<void>() : sizes_.check_short_read(ino); !safe)
       co_return request.fail(safe.error());
-    // Now only this reply can lower the size. One beyond the end would cross the read of the real end.
-    if ((bytes->empty() || locked.is_crossed()) && !co_await locked.prepare_short_reply())
-      co_return request.finish(EAGAIN);
+    // Failed read-ahead lets a write get at its pages, and does not cross the read of the real end.
+    if (!co_await locked.prepare_short_reply()) co_return request.finish(EAGAIN);
   }
   // It is not known whether the kernel would still take these bytes, and the twins have to match its pages.
   if (files_.is_abandoned(request.number())) co_return request.finish(EINTR);
@@ -134,6 +133,7 @@ awaitable<void> Operations::write_back(Request request, Ino ino, Handle handle, 
 
 awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes) {
   if (info.writepage) co_return co_await write_back(std::move(request), ino, info.fh, offset, std::move(bytes));
+  const auto writing = sizes_.writing(ino);
   auto size = bytes.size();
   const bool past_pages = past_pages_.contains(info.fh), is_buffered = !past_pages && !(info.flags & O_DIRECT);
   auto locked = is_buffered ? invalidator_.writing(ino, offset, size, false) : Invalidator::Locked();

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""sharing.py MOUNT…: programs on these mounts work on the same files at once."""
+"""sharing.py READ_ONLY MOUNT…: programs on these mounts work on the same files at once. READ_ONLY is bound to the second."""
 
 import contextlib
 import fcntl
@@ -11,7 +11,7 @@ import sqlite3
 import struct
 import sys
 
-MOUNTS = sys.argv[1:]
+READ_ONLY, *MOUNTS = sys.argv[1:]
 LINES, LINE_BYTES, TRANSFERS, PAGE = 3000, 50, 15, mmap.PAGESIZE
 SIZE_ROUNDS, SHRINK_ROUNDS = 100, 60
 
@@ -187,6 +187,35 @@ def a_reader_gets_no_zeros_after_a_truncation():
     at_once(truncate_and_read, recall, use_locally)
 
 
+def a_reader_does_not_zero_a_write_after_a_truncation():
+    """The write waits for the reader's last page while it holds the inode's lock, and the reader's mount is read-only."""
+    paths, is_done = [f"{mount}/regrown" for mount in MOUNTS], multiprocessing.Event()
+
+    def truncate_and_write():
+        try:
+            with open(paths[1], "r+b", buffering=0) as file:
+                for number in range(2 * SHRINK_ROUNDS):
+                    os.pwrite(file.fileno(), b"x" * 4 * PAGE, 0)
+                    os.truncate(paths[0], PAGE + 1 + number)
+                    is_done.wait(number % 10 * 0.0002)
+                    os.pwrite(file.fileno(), b"x" * 3 * PAGE, PAGE + 1 + number)
+                    with open(paths[0], "rb") as other:
+                        assert other.read() == b"x" * (4 * PAGE + 1 + number), number
+        finally:
+            is_done.set()
+
+    def read():
+        with open(f"{READ_ONLY}/regrown", "rb", buffering=0) as file:
+            while not is_done.wait(0.0005):
+                os.pread(file.fileno(), 8 * PAGE, 0)
+                os.fstat(file.fileno())
+
+    with open(paths[0], "wb") as first:
+        first.write(b"x")
+    os.utime(paths[0], (0, 0))
+    at_once(truncate_and_write, read)
+
+
 def readers_never_see_half_a_transaction():
     def connect(mount):
         return contextlib.closing(sqlite3.connect(f"{MOUNTS[mount]}/bank.db", timeout=300, isolation_level=None))
@@ -277,6 +306,7 @@ def a_lock_holder_reads_up_to_the_end_that_the_last_one_left():
 for test in (a_follower_sees_each_line_once_and_in_order, write_only_handles_agree_with_cached_and_mapped_pages,
              a_busy_mapping_does_not_undo_write_only_handles, each_read_sees_the_calls_before_it,
              a_call_does_not_hide_the_end_from_the_next_read, a_reader_gets_no_zeros_after_a_truncation,
+             a_reader_does_not_zero_a_write_after_a_truncation,
              readers_never_see_half_a_transaction, locked_updates_are_not_lost,
              each_kind_of_lock_excludes_and_passes_a_mapping_on, a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
     test()

@@ -214,6 +214,13 @@ def an_uncorrected_size_gives_errors():
     assert read_after_truncation(1, True) == "EIO"
     assert b"-o direct_io" in read(log)
 
+    restart()
+    write("unharmed", b"new")
+    fd = opened("unharmed", os.O_RDWR)
+    fcntl.flock(fd, fcntl.LOCK_SH)
+    os.lseek(fd, 0, os.SEEK_HOLE)
+    assert attempt(os.pread, fd, 9, 0) == b"new"
+
 
 def handles_outlast_the_worker():
     write("file", b"old")

@@ -8,7 +8,7 @@
 isolated || skip "only root can act as another user, and make namespaces"
 check() {  # check MOUNT FUNCTION...
   CHORDFS_TEST=$work PYTHONPATH=$PYTHONPATH:$here/posix timeout 600 python3 "$here/crashes/worker.py" "${seen_from-}$(at "$1")" \
-    "$(at other)/top" "${node_pid[a]}" "${mount_pid[$1]-}" "$work/log/mount-$1.1.log" "${@:2}" || fail "on mount $1"
+    "$(at other)/top" "${node_pid[a]}" "${mount_pid[$1]-${keeper-}}" "$work/log/mount-$1.1.log" "${@:2}" || fail "on mount $1"
 }
 mount_top() {  # mount_top NAME OPTIONS
   mount_options=(-o "subdir=/top,$2")
@@ -72,14 +72,15 @@ grep -q 'too little memory' "$work/log/mount-small.1.log" || fail "the log does 
 wait_until "fusermount3 -u small" 60 unmounted small
 step "a mount without room for its memos serves, and is not handed over"
 in_container() {  # in_container NAME SHELL SCRIPT FUNCTION: the shell is process 1, and the script runs the mount as "$@".
-  local log=$work/log/mount-$1.1.log container
+  local log=$work/log/mount-$1.1.log container keeper
   mkdir "$(at "$1")"
   CHORDFS_TEST=$work unshare --pid --mount --fork --mount-proc "$2" -c "$3" sh \
     "$bin/chordfs-mount" "$(at "$1")" -f --via "$(peer a)" --subdir /top 2>"$log" &
   container=$!
   wait_until "mount $1 serves" 60 grep -qs serving "$log"
+  keeper=$(keeper_at "$(at "$1")")
   seen_from=/proc/$container/root check "$1" "$4"
-  kill "$(keeper_at "$(at "$1")")"
+  kill "$keeper"
   wait "$container"
 }
 ln -s /bin/sh systemd
