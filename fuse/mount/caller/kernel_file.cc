@@ -102,10 +102,6 @@ KernelFile::~KernelFile() {
   close(descriptor_);
 }
 
-std::string KernelFile::path() const {
-  return fmt::format("/proc/self/task/{}/fd/{}", gettid(), descriptor_);
-}
-
 std::optional<std::uint64_t> KernelFile::cached_size() const {
   struct statx status{};
   if (statx(descriptor_, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &status) != 0) return std::nullopt;
@@ -120,7 +116,8 @@ bool KernelFile::fetch_attributes() const {
 /// vfs_removexattr() checks the permissions under the inode's lock, and for that fuse_permission() fetches expired
 /// attributes. Unless the check fails, the mount then refuses the name, which is in no namespace of Linux.
 bool KernelFile::fetch_attributes_locked() const {
-  return removexattr(path().c_str(), "chordfs.none") != 0 && (errno == EOPNOTSUPP || errno == EACCES);
+  const auto path = fmt::format("/proc/thread-self/fd/{}", descriptor_);
+  return removexattr(path.c_str(), "chordfs.none") != 0 && (errno == EOPNOTSUPP || errno == EACCES);
 }
 
 }  // namespace chordfs::mount

@@ -45,8 +45,7 @@ class KernelFile {
   KernelFile(KernelFile&&) = delete;
   KernelFile& operator=(KernelFile&&) = delete;
 
-  /// Leads the other threads of this process to the file.
-  std::string path() const;
+  int descriptor() const { return descriptor_; }
   /// Makes no request, and waits for nothing.
   std::optional<std::uint64_t> cached_size() const;
   /// The kernel asks for the attributes, sets the size, and then waits for locked pages to truncate its page cache.

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <boost/asio/post.hpp>
 #include <csignal>
+#include <filesystem>
 #include <fstream>
 
 #include "proto/base/at_end.h"
@@ -36,6 +37,12 @@ std::uint64_t page_of(std::uint64_t offset) {
   return offset / page_bytes() * page_bytes();
 }
 }  // namespace
+
+pid_t thread_in_proc() {
+  std::error_code error;
+  const auto link = std::filesystem::read_symlink("/proc/thread-self", error);
+  return error ? gettid() : std::stoi(link.filename().native());
+}
 
 bool waits_uninterruptibly(pid_t thread) {
   std::ifstream file(fmt::format("/proc/self/task/{}/stat", thread));
@@ -333,6 +340,7 @@ void Invalidator::run() {
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, nullptr);
   kernel_.begin_thread();
+  const auto thread = thread_in_proc();
   std::unique_lock lock(mutex_);
   for (;;) {
     ++idle_;
@@ -342,7 +350,7 @@ void Invalidator::run() {
     auto job = std::move(jobs_.front());
     jobs_.pop_front();
     lock.unlock();
-    job->thread = gettid();
+    job->thread = thread;
     job->work();
     asio::post(runtime_.executor(), [this, job] {
       job->done = true;

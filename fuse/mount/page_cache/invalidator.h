@@ -201,6 +201,8 @@ class Invalidator {
   bool ending_ = true;
 };
 
+/// Returns the calling thread's number in /proc, which may be that of another PID namespace.
+pid_t thread_in_proc();
 /// Of a thread of this process, as /proc tells.
 bool waits_uninterruptibly(pid_t thread);
 

@@ -1,6 +1,6 @@
 #include "fuse/mount/page_cache/size_probe.h"
 
-#include <unistd.h>
+#include <fmt/format.h>
 
 #include "fuse/mount/page_cache/invalidator.h"
 #include "fuse/mount/restart/private_device.h"
@@ -24,7 +24,8 @@ bool SizeProbe::fetch(const KernelFile::Ptr& opened) {
     path_ = std::move(path);
     thread_ = thread;
   };
-  publish(opened->path(), gettid());
+  const auto thread = thread_in_proc();
+  publish(fmt::format("/proc/self/task/{}/fd/{}", thread, opened->descriptor()), thread);
   const bool has_fetched = target_.is_writable ? opened->fetch_attributes_locked() : opened->fetch_attributes();
   publish({}, 0);
   size_ = opened->cached_size();

@@ -26,7 +26,7 @@ TEST(KernelFile, IsFoundOnlyOnItsDeviceAndWhileTheThreadHasItOpen) {
   EXPECT_FALSE(KernelFile::by_thread(0, file));
 
   close(descriptor);
-  const auto path = found->path();
+  const auto path = "/proc/self/fd/" + std::to_string(found->descriptor());
   EXPECT_TRUE(KernelFile::by_path(path, file));
   found.reset();
   EXPECT_FALSE(KernelFile::by_path(path, file));
