@@ -31,8 +31,8 @@ constexpr Duration kTimedMin = 60ms;
 constexpr int kSlowStartRounds = 4;
 constexpr std::size_t kPeersComparedMin = 2, kPeersComparedMax = 3;
 constexpr int kRoundsForSlowNode = 2, kUnsureRoundsMax = 3, kTestsForSlowLink = 3;
-/// Tests take at most one of so many parts of a thin link's time.
-constexpr int kTestShare = 40;
+/// Tests take at most one of so many parts of a thin link's time, and less while no peer has a faster one.
+constexpr int kTestShare = 40, kThinRingTestShare = 400;
 /// A node that is slow only under load would otherwise take its arcs back again and again.
 constexpr Duration kHoldMin = 10s, kHoldMax = 160s;
 
@@ -167,7 +167,9 @@ awaitable<void> SelfCheck::test_links() {
   }
   judge_links(all);
   tested_at_ = runtime_.now();
-  const auto pause = std::clamp<Duration>(kTestShare * (tested_at_ - began), kTestEvery,
+  const auto is_thin = [](const Measured& one) { return std::max(one.rate, one.peers_rate) < kComparedRateMin; };
+  const auto share = !is_slow_ && std::ranges::all_of(all, is_thin) ? kThinRingTestShare : kTestShare;
+  const auto pause = std::clamp<Duration>(share * (tested_at_ - began), kTestEvery,
                                           is_slow_ || best_rate_ >= kFastRate ? kHoldMin : kRateKeptFor);
   // A peer may have had no result yet, or only one from before it was busy.
   const bool is_unsure = best_rate_ < kFastRate && (std::ranges::count(all, 0U, &Measured::peers_rate) > 0 ||

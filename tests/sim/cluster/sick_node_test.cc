@@ -284,6 +284,15 @@ TEST_F(SickNode, TheRingsUpkeepBacksOffWhileLinksAreFull) {
   EXPECT_LT(3 * while_full, asked() - before - while_full);
 }
 
+TEST_F(SickNode, SpeedTestsAreRareWhileAllLinksAreThin) {
+  const auto tested = [&] { return network.counters().request_kinds[wire::Request::kPing].bytes; };
+  for (const auto* host : ring.members()) limit(*host, 20 * kMegabit);
+  use_for(30s);
+  const auto before = tested();
+  use_for(2min);
+  EXPECT_LT(tested() - before, 4U << 20);
+}
+
 TEST_F(SickNode, AStarvedLeaderHandsOverUnlessAllAreStarved) {
   const auto starve = [&](const std::vector<SimHost*>& hosts) {
     for (int turn = 0; turn < 100; ++turn) {
