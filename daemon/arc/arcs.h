@@ -151,8 +151,12 @@ class Arcs {
   /// Answers from this node's replica as it is, without asking any other.
   awaitable<Result<Reply>> query_locally(ArcNumber arc, wire::Query query);
   awaitable<Result<Reply>> query_as_follower(wire::ArcQuery request, Duration within);
-  /// What the arc's Raft has to send leaves now, and not with the next heartbeats.
-  void hurry(const ArcPtr& arc) { touch(arc); }
+  /// The arc's next read round begins now and not at the next tick, unless its frames would crowd out data.
+  void hurry(const ArcPtr& arc) {
+    if (health_.is_congested()) return;
+    arc->raft->request_round();
+    touch(arc);
+  }
   /// The arc's Raft needs heartbeats, also if it was quiesced.
   void wake(const ArcPtr& arc) { quiescence_.wake(*arc); }
   /// Blocks; put and drop at the leader only.
