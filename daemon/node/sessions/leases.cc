@@ -87,7 +87,7 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request, Duration hold)
     auto arc = arcs_.find(number);
     if (!arc || !arc->serves() || !arc->raft->lease()) continue;
     arcs_.wake(arc);
-    asked.push_back({arc, arc->raft, arc->raft->term(), arc->raft->request_round_at_tick()});
+    asked.push_back({arc, arc->raft, arc->raft->term(), arcs_.request_lease_round(*arc)});
   }
   auto news = [&] {
     return holder->full ||

@@ -49,7 +49,7 @@ void RaftWorld::check_leases(Node& node) {
   }
   // No more often than mounts renew their leases: each renewal costs a round.
   if (!node.lease && leases_ && now_ >= node.lease_next && raft.lease()) {
-    node.lease = {now_, raft.request_round_at_tick()};
+    node.lease = {now_, raft.request_round()};
     node.lease_next = now_ + 2 * kTick;
   }
   if (!raft.ready() || now_ < node.changes_from) return;
