@@ -1,7 +1,7 @@
 #pragma once
 // KernelFile is an O_PATH descriptor of one of this mount's own files, through which the mount reads and corrects the
 // size in its kernel's inode. Its functions are not for the event loop: they may wait for this mount. An object stays
-// on its thread, which may have a descriptor table of its own (restart/private_device.h).
+// on its thread, which may have a descriptor table of its own (kernel/private_device.h).
 
 #include <sys/types.h>
 

@@ -66,14 +66,19 @@ awaitable<void> KernelSizes::raise(Ino ino, bool were_pages_dropped) {
 
 bool KernelSizes::has_only_grown(const wire::Attr& attr) {
   const auto* before = replied_.find(attr.ino());
-  return before == nullptr || (before->size <= attr.size() && before->permissions == summary_of(attr).permissions);
+  return before == nullptr || (before->size <= attr.size() && has_same_permissions(attr));
+}
+
+bool KernelSizes::has_same_permissions(const wire::Attr& attr) {
+  const auto* before = replied_.find(attr.ino());
+  return before != nullptr && before->permissions == summary_of(attr).permissions;
 }
 
 // ---- Lowering ----
 
 bool KernelSizes::may_be_too_large(Ino ino) const {
   const auto file = files_.open_state(ino);
-  return file && !device_.empty() && inodes_.size_max(ino) > file->size;
+  return file && inodes_.size_max(ino) > file->size;
 }
 
 awaitable<void> KernelSizes::correct(Ino ino, pid_t thread, bool were_pages_dropped) {
@@ -97,18 +102,23 @@ awaitable<bool> KernelSizes::lower_for_read(Ino ino, pid_t thread) {
   return wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax});
 }
 
-awaitable<void> KernelSizes::lower_for_reply(Ino ino, pid_t thread, bool names_handle) {
+awaitable<void> KernelSizes::lower_for_reply(const wire::Attr& attr, pid_t thread, bool names_handle) {
+  const auto ino = attr.ino();
   if (!files_.is_writable(ino) || is_own_thread(thread)) co_return;
-  // lseek(2) holds the inode's lock itself.
-  if (const auto call = system_call_of(thread); names_handle && (!call || call->number == SYS_lseek)) co_return;
-  co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax});
+  // lseek(2) holds the inode's lock itself, and needs the reply's size.
+  const auto call = names_handle ? system_call_of(thread) : std::nullopt;
+  if (call && call->number == SYS_lseek) co_return;
+  if (co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax}) || (names_handle && !call)) co_return;
+  // If no probe is left, only replies can lower the size. A lock holder then gets an error rather than lose a write.
+  const bool has_locks = files_.open_state(ino).value_or(FileSystem::OpenState()).has_locks;
+  if ((lowering_.contains(ino) || has_locks) && has_same_permissions(attr)) invalidator_.forget_attributes(ino);
 }
 
 awaitable<bool> KernelSizes::wait_until_lowered(Ino ino, pid_t thread, Patience patience) {
   // Another caller's attempt may fail where this thread's descriptor leads to the file.
   bool has_tried = false;
   for (Duration waited{}; may_be_too_large(ino);) {
-    if (!has_tried && lowering_.try_emplace(ino).second) {
+    if (!has_tried && !device_.empty() && lowering_.try_emplace(ino).second) {
       has_tried = true;
       tasks_.spawn("lower the kernel's size of a file", lower(ino, thread));
     }
@@ -141,6 +151,10 @@ awaitable<void> KernelSizes::wait_for_truncation(Ino ino) {
     co_await lowered_.wait_for(runtime_, until - runtime_.now());
 }
 
+awaitable<void> KernelSizes::admit_writer(Ino ino) {
+  while (lowering_.contains(ino) && lowering_.at(ino).is_unlocked) co_await lowered_.wait();
+}
+
 awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
   const AtEnd end([&] {
     lowering_.erase(ino);
@@ -150,12 +164,13 @@ awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
   std::optional<FileHandle> handle;
   if (may_open_by_handle_)
     if (const auto attr = co_await files_.get_attributes(ino)) handle = FileHandle{ino, generation_of(*attr)};
-  for (int attempt = 0; attempt < kFetchAttempts && may_be_too_large(ino); ++attempt) {
+  for (int attempt = 0; attempt < kFetchAttempts && !device_.empty() && may_be_too_large(ino); ++attempt) {
     // A raise in flight may have the size from before the truncation.
     co_await invalidator_.wait_for_raise(ino);
     const auto file = files_.open_state(ino).value_or(FileSystem::OpenState());
     // A recall has usually expired the attributes, without which the locked fetch does nothing.
     if (attempt > 0 && file.is_writable) invalidator_.forget_attributes(ino);
+    if (std::exchange(lowering_.at(ino).is_unlocked, !file.is_writable)) lowered_.notify_all();
     const auto alias = aliases_.add(ino);
     SizeProbe probe({{device_, files_.st_ino_of(ino)}, thread, handle, alias, file.size, file.is_writable});
     const OneShot<Nothing> ended;

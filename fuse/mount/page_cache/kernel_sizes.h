@@ -47,13 +47,16 @@ class KernelSizes {
   bool may_be_too_large(Ino ino) const;
   /// Lowers the size for a short read, whose pages are locked. Returns false if the size may still be too large.
   awaitable<bool> lower_for_read(Ino ino, pid_t thread);
-  /// Lowers the size of a file that is open for writing, before a reply with its attributes would.
-  awaitable<void> lower_for_reply(Ino ino, pid_t thread, bool names_handle);
+  /// Lowers the size of a file that is open for writing, before a reply with its attributes would. If that fails, it
+  /// has the kernel ignore the reply where it can.
+  awaitable<void> lower_for_reply(const wire::Attr& attr, pid_t thread, bool names_handle);
   /// Call this after lower_for_read() has failed. It fails if the kernel could show a lock holder the padding.
   Result<void> check_short_read(Ino ino);
   /// After it has lowered the size for a read, the kernel truncates its page cache, and would also zero the bytes of a
-  /// file that has grown again. So a recall and a new writer wait for that, but not for long: it needs all pages.
+  /// file that has grown again. So a recall waits for that, but not for long: it needs all pages.
   awaitable<void> wait_for_truncation(Ino ino);
+  /// Call this before the reply to an open for writing. It waits for a probe that has begun without the inode's lock.
+  awaitable<void> admit_writer(Ino ino);
   /// The kernel gets these attributes.
   void note_reply(const wire::Attr& attr) { replied_.put(attr.ino(), summary_of(attr)); }
   /// The result lasts while a write is served.
@@ -72,8 +75,9 @@ class KernelSizes {
   /// Each takes a thread.
   static constexpr std::size_t kProbesMax = 256;
   struct Lowering {
-    Duration blocked_for{};      ///< For so long the probe has been waiting for the inode's lock.
+    Duration blocked_for{};      ///< For so long the probe has been waiting for a lock.
     bool is_truncating = false;  ///< The size is right.
+    bool is_unlocked = false;    ///< The probe does without the inode's lock.
   };
   struct Patience {
     Duration blocked, all;
@@ -84,6 +88,7 @@ class KernelSizes {
   };
   static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
 
+  bool has_same_permissions(const wire::Attr& attr);
   bool is_truncating(Ino ino) const { return lowering_.contains(ino) && lowering_.at(ino).is_truncating; }
   awaitable<bool> wait_until_lowered(Ino ino, pid_t thread, Patience patience);
   awaitable<void> lower(Ino ino, pid_t thread);

@@ -2,13 +2,14 @@
 
 #include <fmt/format.h>
 
+#include "fuse/mount/kernel/private_device.h"
 #include "fuse/mount/page_cache/invalidator.h"
-#include "fuse/mount/restart/private_device.h"
 
 namespace chordfs::mount {
 
 void SizeProbe::run() {
   close_inherited_descriptors();
+  thread_ = thread_in_proc();
   const auto& [file, caller, handle, alias, size, is_writable] = target_;
   const auto mounts = is_writable ? MountPoints::writable : MountPoints::any;
   if (fetch(KernelFile::by_thread(caller, file))) return;
@@ -19,29 +20,20 @@ void SizeProbe::run() {
 bool SizeProbe::fetch(const KernelFile::Ptr& opened) {
   size_ = opened ? opened->cached_size() : std::nullopt;
   if (!size_ || *size_ <= target_.size) return size_.has_value();
-  const auto publish = [this](std::string path, pid_t thread) {
-    const std::lock_guard lock(mutex_);
-    path_ = std::move(path);
-    thread_ = thread;
-  };
-  const auto thread = thread_in_proc();
-  publish(fmt::format("/proc/self/task/{}/fd/{}", thread, opened->descriptor()), thread);
+  descriptor_ = opened->descriptor();
   const bool has_fetched = target_.is_writable ? opened->fetch_attributes_locked() : opened->fetch_attributes();
-  publish({}, 0);
+  descriptor_ = -1;
   size_ = opened->cached_size();
   return has_fetched;
 }
 
 std::optional<std::uint64_t> SizeProbe::peek() const {
-  std::unique_lock lock(mutex_);
-  const auto path = path_;
-  lock.unlock();
-  const auto opened = KernelFile::by_path(path, target_.file);
+  const auto opened =
+      KernelFile::by_path(fmt::format("/proc/self/task/{}/fd/{}", thread_.load(), descriptor_.load()), target_.file);
   return opened ? opened->cached_size() : std::nullopt;
 }
 
 bool SizeProbe::waits_for_lock() const {
-  const std::lock_guard lock(mutex_);
   return thread_ != 0 && waits_uninterruptibly(thread_);
 }
 

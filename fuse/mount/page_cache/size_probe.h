@@ -4,8 +4,8 @@
 
 #include <sys/types.h>
 
+#include <atomic>
 #include <cstdint>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -33,7 +33,7 @@ class SizeProbe {
   std::optional<std::uint64_t> size() const { return size_; }
   /// Returns the kernel's size while run() is fetching.
   std::optional<std::uint64_t> peek() const;
-  /// Returns true while the fetch waits for the inode's lock, or for a page once it has set the size.
+  /// Returns true while run() waits for an inode's lock, or for a page once the size is set.
   bool waits_for_lock() const;
 
  private:
@@ -41,10 +41,8 @@ class SizeProbe {
 
   const Target target_;
   std::optional<std::uint64_t> size_;
-  mutable std::mutex mutex_;
-  /// The fetch in progress goes through this path, on this thread. Both are guarded by `mutex_`.
-  std::string path_;
-  pid_t thread_ = 0;
+  std::atomic<pid_t> thread_ = 0;
+  std::atomic<int> descriptor_ = -1;  ///< The fetch in progress goes through this.
 };
 
 }  // namespace chordfs::mount

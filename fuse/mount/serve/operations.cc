@@ -65,7 +65,7 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   if (!attr) co_return fail_lookup(request, {dir, name}, attr.error());
   // A directory that was moved out of the subtree must not lead to the ring's root, whose number is the top's node ID.
   if (attr->ino() == kRootIno && subtree_.top() != kRootIno) co_return request.finish(ESTALE);
-  if (sizes_.may_be_too_large(attr->ino())) co_await sizes_.lower_for_reply(attr->ino(), thread, false);
+  if (sizes_.may_be_too_large(attr->ino())) co_await sizes_.lower_for_reply(*attr, thread, false);
   if (request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
     const auto answer = co_await moved_names_.check(*attr, {dir, name}, thread);
     if (answer == MovedNames::Answer::absent) co_return request.finish(ENOENT);
@@ -89,7 +89,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
   }
   // fstat(2) names no handle, and shows the reply's size also if the kernel ignores it.
   if (attr && attr->type() == wire::FILE_REGULAR) {
-    if (sizes_.may_be_too_large(ino)) co_await sizes_.lower_for_reply(ino, request.process(), handle != 0);
+    if (sizes_.may_be_too_large(ino)) co_await sizes_.lower_for_reply(*attr, request.process(), handle != 0);
     const bool may_raise = handle != 0 || sizes_.has_only_grown(*attr);
     if (handle == 0) sizes_.note_reply(*attr);
     if (may_raise) co_await sizes_.raise(ino, false);
@@ -267,6 +267,7 @@ awaitable<void> Operations::create_unnamed(Request request, Ino dir, NewObject o
 
 awaitable<Result<Opened>> Operations::open_file(Ino ino, int flags, CallNumber call) {
   CO_TRY(auto opened, co_await files_.open(ino, call, access_of(flags)));
+  if (access_of(flags) == Access::read_write) co_await sizes_.admit_writer(ino);
   if (may_open(opened.attr.flags(), flags)) co_return opened;
   co_await files_.release(opened.handle);
   co_return Error{Errc::not_permitted, "the file is immutable or append-only"};
@@ -288,7 +289,6 @@ awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, 
   // The kernel got the attributes when it looked the name up, and another mount may have changed them since. From here
   // on this mount hears of such changes.
   if (!files_.is_rightly_believed(ino)) invalidator_.forget_attributes(ino);
-  if (access == Access::read_write) co_await sizes_.wait_for_truncation(ino);
   co_await invalidator_.settle(ino);
   if (!request.opened(info)) co_await release_handle(ino, opened->handle);
 }

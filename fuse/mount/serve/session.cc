@@ -19,7 +19,7 @@
 #include <utility>
 
 #include "fuse/mount/kernel/newer_protocol.h"
-#include "fuse/mount/restart/private_device.h"
+#include "fuse/mount/kernel/private_device.h"
 #include "proto/base/check.h"
 #include "proto/rpc/os/io_threads.h"
 

@@ -188,6 +188,28 @@ def a_lock_finds_a_truncation(meanwhile=lambda: None):
         fcntl.flock(fd, fcntl.LOCK_UN)
 
 
+def a_read_beyond_the_end_zeroes_no_write():
+    """The read has the kernel fetch the smaller size, and truncate its page cache while the write may be filling it."""
+    write("raced", b"")
+    fd, others = opened("raced", os.O_RDWR), opened(other("raced"), os.O_RDWR)
+
+    def after(seconds, call, *arguments):
+        until = time.perf_counter() + seconds
+        while time.perf_counter() < until:
+            os.sched_yield()
+        return call(*arguments)
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        for number in range(400):
+            os.ftruncate(others, 8192)
+            os.fstat(fd)
+            os.ftruncate(others, 100)
+            reading = pool.submit(after, number % 7 * 3e-5, os.pread, fd, 10, 9000)
+            after(number % 20 * 3e-5, os.pwrite, fd, b"x" * 4096, 0)
+            assert reading.result() == b""
+            assert os.pread(others, 8192, 0) == b"x" * 4096, number
+
+
 def a_lock_finds_a_truncation_that_an_earlier_worker_has_missed():
     a_lock_finds_a_truncation(restart)
 

@@ -71,7 +71,7 @@ unset 'mount_pid[small]'
 grep -q 'too little memory' "$work/log/mount-small.1.log" || fail "the log does not say why"
 wait_until "fusermount3 -u small" 60 unmounted small
 step "a mount without room for its memos serves, and is not handed over"
-in_container() {  # in_container NAME SHELL SCRIPT FUNCTION: the shell is process 1, and the script runs the mount as "$@".
+in_container() {  # in_container NAME SHELL SCRIPT FUNCTION...: the shell is process 1, and the script runs the mount as "$@".
   local log=$work/log/mount-$1.1.log container keeper
   mkdir "$(at "$1")"
   CHORDFS_TEST=$work unshare --pid --mount --fork --mount-proc "$2" -c "$3" sh \
@@ -79,7 +79,7 @@ in_container() {  # in_container NAME SHELL SCRIPT FUNCTION: the shell is proces
   container=$!
   wait_until "mount $1 serves" 60 grep -qs serving "$log"
   keeper=$(keeper_at "$(at "$1")")
-  seen_from=/proc/$container/root check "$1" "$4"
+  seen_from=/proc/$container/root check "$1" "${@:4}"
   kill "$keeper"
   wait "$container"
 }
@@ -89,9 +89,9 @@ in_container nodirsync sh '"$@" -o nodirsync; exit' directory_changes_are_cached
 in_container below_systemd ./systemd '"$@"; exit' directory_changes_are_cached
 in_container alone sh 'exec "$@"' directory_changes_are_cached
 step "write-back is on, except in a container whose end would kill the mount"
-in_container outsider sh 'exec "$@"' a_lock_finds_a_truncation
+in_container outsider sh 'exec "$@"' a_lock_finds_a_truncation a_read_beyond_the_end_zeroes_no_write
 in_container unprivileged sh 'exec setpriv --bounding-set -dac_read_search "$@"' a_lock_finds_a_truncation
-step "a lock corrects the kernel's size for a program that /proc does not show"
+step "the kernel's size is corrected for a program that /proc does not show"
 chown 1:1 "$(at other)/top"
 chmod 700 "$(at other)/top"
 in_container locked_out sh 'exec setpriv --bounding-set -dac_read_search,-dac_override "$@"' an_uncorrected_size_gives_errors

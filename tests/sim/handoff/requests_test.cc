@@ -253,13 +253,16 @@ TEST_F(Requests, ADropLeavesOutOnlyPagesThatARequestHasLocked) {
   }
 }
 
-TEST_F(Requests, AShortReadIsRepeatedOnlyIfAnInvalidationHasCrossedIt) {
+TEST_F(Requests, AShortReadIsRepeatedOnlyIfTheKernelsSizeStaysTooLarge) {
   const auto page = static_cast<std::uint32_t>(getpagesize());
   for (const std::string crossing : {"nothing", "drop", "earlier drop", "attributes", "background drop"})
-    for (const std::uint32_t size : {3U, page, 2 * page}) {
-      SCOPED_TRACE(testing::Message() << crossing << ", " << size);
+    for (const auto& [size, was_larger] : std::vector<std::pair<std::uint32_t, bool>>{
+             {3, true}, {page, false}, {page, true}, {2 * page, false}, {2 * page, true}}) {
+      SCOPED_TRACE(testing::Message() << crossing << ", " << size << ", " << was_larger);
       enter_new_directory();
       const auto fh = open(file, O_RDWR).fh;
+      // No probe can reach a file of this kernel.
+      worker->inodes.set_size_max(file, was_larger ? 4 : 3);
       cut_off();
       wait(2s);
       if (crossing == "earlier drop") worker->calls.spawn("drop", worker->invalidator.drop_pages(file));
@@ -276,11 +279,11 @@ TEST_F(Requests, AShortReadIsRepeatedOnlyIfAnInvalidationHasCrossedIt) {
       reconnect();
       const auto reply = worker->reply();
       // The kernel repeats read-ahead that has failed. A single page may be what a program waits for.
-      const bool fails = crossing != "nothing" && size > page;
+      const bool fails = was_larger && size > page;
       EXPECT_EQ(reply.error, fails ? EAGAIN : 0);
       EXPECT_EQ(reply.body, fails ? "" : "111");
       if (crossing != "background drop")
-        EXPECT_EQ(worker->invalidator.has_background_drop(file), crossing != "nothing" && size == page);
+        EXPECT_EQ(worker->invalidator.has_background_drop(file), was_larger && crossing != "nothing" && size == page);
       while (worker->invalidator.has_background_drop(file)) worker->io.run_one();
     }
 }

@@ -1,4 +1,4 @@
-#include "fuse/mount/restart/private_device.h"
+#include "fuse/mount/kernel/private_device.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>
