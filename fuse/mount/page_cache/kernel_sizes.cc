@@ -109,9 +109,8 @@ awaitable<void> KernelSizes::lower_for_reply(const wire::Attr& attr, pid_t threa
   const auto call = names_handle ? system_call_of(thread) : std::nullopt;
   if (call && call->number == SYS_lseek) co_return;
   if (co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax}) || (names_handle && !call)) co_return;
-  // If no probe is left, only replies can lower the size. A lock holder then gets an error rather than lose a write.
-  const bool has_locks = files_.open_state(ino).value_or(FileSystem::OpenState()).has_locks;
-  if ((lowering_.contains(ino) || has_locks) && has_same_permissions(attr)) invalidator_.forget_attributes(ino);
+  // A short read can still lower the size, and zeroes no write.
+  if (has_same_permissions(attr)) invalidator_.forget_attributes(ino);
 }
 
 awaitable<bool> KernelSizes::wait_until_lowered(Ino ino, pid_t thread, Patience patience) {
