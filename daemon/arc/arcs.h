@@ -151,10 +151,6 @@ class Arcs {
   /// Answers from this node's replica as it is, without asking any other.
   awaitable<Result<Reply>> query_locally(ArcNumber arc, wire::Query query);
   awaitable<Result<Reply>> query_as_follower(wire::ArcQuery request, Duration within);
-  /// The round goes out with the arc's next messages. On a full link it waits for a tick, or it would crowd out data.
-  std::uint64_t request_lease_round(Arc& arc) {
-    return health_.is_congested() ? arc.raft->request_round_at_tick() : arc.raft->request_round();
-  }
   /// What the arc's Raft has to send leaves now, and not with the next heartbeats.
   void hurry(const ArcPtr& arc) { touch(arc); }
   /// The arc's Raft needs heartbeats, also if it was quiesced.

@@ -118,8 +118,6 @@ class Raft {
   bool take_over(std::uint64_t term);
   /// A number that confirmed_round() will reach once a majority has said, after this call, that we lead.
   std::uint64_t request_round();
-  /// The same, but the round may wait for the next tick. So any number of requests cost one round for each tick.
-  std::uint64_t request_round_at_tick();
   /// The records were replaced by those of `index`; true if the log goes on from there (take_write has it).
   /// Relaxed: of these `stable` were synced on a majority.
   bool install(std::uint64_t index, std::uint64_t term, ArcView view, std::uint64_t view_index,
@@ -298,7 +296,6 @@ class Raft {
   std::pair<std::uint64_t, std::vector<LogEntry>> supplied_;
   std::uint64_t first_of_term_ = 0;
   std::uint64_t rounds_wanted_ = 0, rounds_started_ = 0;
-  std::uint64_t rounds_due_ = 0;  ///< So many of the wanted rounds need not wait for a tick.
   bool leasing_ = false;
   int lease_wait_ = 0;
   int lease_pause_ = 0;  ///< Leadership is wanted elsewhere: no leases for so many ticks.

@@ -164,7 +164,7 @@ void Raft::won() {
   transfer_pause_ = options_.election;
   since_heartbeat_ = options_.heartbeat;
   since_check_ = 0;
-  rounds_wanted_ = rounds_due_ = rounds_started_ = 0;
+  rounds_wanted_ = rounds_started_ = 0;
   append({.term = hard_.term, .kind = EntryKind::nothing});
   first_of_term_ = log_.last();
 }

@@ -62,7 +62,7 @@ std::string Raft::fingerprint() const {
           known.sent.size());
       for (const auto& [last, bytes] : known.sent) all(last, bytes);
     }
-    all(first_of_term_, rounds_wanted_, rounds_due_, rounds_started_, since_heartbeat_, since_check_);
+    all(first_of_term_, rounds_wanted_, rounds_started_, since_heartbeat_, since_check_);
     all(lease_pause_, transfer_, transfer_ticks_, transfer_rest_, transfer_pause_);
   } else {
     all(agreed_, acknowledged_, heard_round_);

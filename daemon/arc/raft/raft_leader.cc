@@ -94,7 +94,6 @@ void Raft::tick_leader(bool counts_silence) {
     };
     if (!majority(view(), heard)) return become_follower(hard_.term, std::nullopt);
   }
-  rounds_due_ = rounds_wanted_;
   if (++since_heartbeat_ >= options_.heartbeat) {
     since_heartbeat_ = 0;
     if (rounds_wanted_ > rounds_started_) ++rounds_started_;
@@ -110,11 +109,6 @@ bool Raft::lease() {
 }
 
 std::uint64_t Raft::request_round() {
-  rounds_due_ = request_round_at_tick();
-  return rounds_due_;
-}
-
-std::uint64_t Raft::request_round_at_tick() {
   rounds_wanted_ = rounds_started_ + 1;
   return rounds_wanted_;
 }
@@ -131,7 +125,7 @@ std::uint64_t Raft::confirmed_round() const {
 void Raft::broadcast(bool heartbeat) {
   bool round = false;
   // One round at a time: reads that come during it share the next one.
-  if (rounds_due_ > rounds_started_ && confirmed_round() >= rounds_started_) {
+  if (rounds_wanted_ > rounds_started_ && confirmed_round() >= rounds_started_) {
     ++rounds_started_;
     round = true;
   }

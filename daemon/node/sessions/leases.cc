@@ -87,7 +87,8 @@ awaitable<Result<Reply>> Leases::renew(wire::RenewLeases request, Duration hold)
     auto arc = arcs_.find(number);
     if (!arc || !arc->serves() || !arc->raft->lease()) continue;
     arcs_.wake(arc);
-    asked.push_back({arc, arc->raft, arc->raft->term(), arcs_.request_lease_round(*arc)});
+    // There is no hurry: the round goes out with the next heartbeats, and costs no frames of its own.
+    asked.push_back({arc, arc->raft, arc->raft->term(), arc->raft->request_round()});
   }
   auto news = [&] {
     return holder->full ||

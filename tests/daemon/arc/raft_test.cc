@@ -320,22 +320,6 @@ TEST(Raft, DeposedLeaderConfirmsNoRead) {
   EXPECT_LT(group[1].confirmed_round(), bad);
 }
 
-TEST(Raft, ARoundForALeaseWaitsForTheNextTickOrRead) {
-  RaftGroup group({1, 2, 3});
-  ASSERT_TRUE(group.elect(1));
-  for (const bool is_read : {false, false, true}) {
-    const auto round = group[1].request_round_at_tick();
-    group.run();
-    EXPECT_LT(group[1].confirmed_round(), round);
-    if (is_read)
-      group[1].request_round();
-    else
-      group.tick(1);
-    group.run();
-    EXPECT_GE(group[1].confirmed_round(), round);
-  }
-}
-
 TEST(Raft, LeaderThatNobodyFollowsStepsDown) {
   RaftGroup group({1, 2, 3});
   ASSERT_TRUE(group.elect(1));
