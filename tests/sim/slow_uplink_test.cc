@@ -88,22 +88,6 @@ TEST_P(SlowUplink, AnotherWriterWaitsForTheFlush) {
   });
 }
 
-TEST_P(SlowUplink, AWriteAfterALapseOfTheLeaseDoesNotWaitForTheWholeQueue) {
-  open_file();
-  write_behind();
-  delay_replies();
-  ring_.world().run_for(4 * kLeaseFor);
-  network().options().latency = {};
-  far_->run([&](FileSystem& files) -> awaitable<void> {
-    EXPECT_TRUE(co_await files.write(far_handle_, kSize, Bytes::copy("x")));
-  });
-  EXPECT_LT(waited(), 1s * kSize / kRate / 2);
-  EXPECT_EQ(size_seen_nearby(), kSize + 1);
-  near_->run([&](FileSystem& files) -> awaitable<void> {
-    EXPECT_TRUE((co_await contents_of(files, ino_)).value_or("") == std::string(kSize + 1, 'x'));
-  });
-}
-
 TEST_P(SlowUplink, ABlockMayTakeAMinute) {
   constexpr std::size_t kLarge = 1U << 20;
   fs::kWriteBlockBytes = kLarge;

@@ -152,17 +152,7 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::commit_extents(std::shared
   REACHED_IF(is_logged && !may_be_loose(all), "overwrite is logged as several loose extents");
   if (!is_logged && !may_be_loose(all)) {
     if (goal.after == After::done && copy.pieces.empty()) pending = store_behind(inode, uploads_of(all));
-    if (!pending) {
-      const bool may_split = goal.after == After::goes_on && copy.pieces.empty() && !pieces.empty();
-      CO_TRY_VOID(
-          co_await stored(inode, uploads_of(all), goal.since, may_split ? pieces.front().upload.get() : nullptr));
-      const auto is_stored = [](const auto& piece) { return piece.upload->state == Upload::State::stored; };
-      if (const auto rest = std::ranges::find_if_not(pieces, is_stored); may_split && rest != pieces.end()) {
-        REACHED("stored blocks are committed early on a slow link");
-        pieces.erase(rest, pieces.end());
-        goal.written = 0;
-      }
-    }
+    if (!pending) CO_TRY_VOID(co_await stored(inode, uploads_of(all), goal.since));
   }
   auto commit = commit_in_extents(copy, pieces);
   // The copy's block must not count as unnamed, or closing the file would delete it. Only a stale commit is certain not

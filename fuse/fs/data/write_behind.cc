@@ -292,7 +292,7 @@ void WriteBehind::take(const std::shared_ptr<InodeState>& inode, std::uint64_t o
   const bool is_coded = core_.client.is_erasure_coded();
   auto block_bytes = is_coded ? kCodedStreamBlockBytes : kStreamBlockBytes;
   // Only a slow link gets smaller blocks. A slow disk would have more to sync.
-  if (was_link_slow(kSlowLinkRememberedFor))
+  if (moving_at_ > Time() && core_.runtime().now() < moving_at_ + kSlowLinkRememberedFor)
     block_bytes = std::min(block_bytes, std::max(window_.block_bytes_max(), kWriteBlockBytes / (is_coded ? 1 : 4)));
   inode->writing.set_stream_block_bytes(block_bytes);
   const auto part_bytes = std::min(block_bytes, kWriteBlockBytes);
@@ -481,15 +481,12 @@ awaitable<void> WriteBehind::watch_pending(std::shared_ptr<InodeState> inode,
 }
 
 awaitable<Result<void>> WriteBehind::stored(std::shared_ptr<InodeState> inode,
-                                            std::vector<std::shared_ptr<Upload>> uploads, Time since,
-                                            const Upload* enough) {
+                                            std::vector<std::shared_ptr<Upload>> uploads, Time since) {
   auto& runtime = core_.runtime();
   for (const auto& upload : uploads) store(inode, upload);
   for (const auto& upload : uploads) {
     // Each upload ahead in the queue, and each identifier that one tries, may take a whole timeout of its own.
     while (upload->state == Upload::State::storing) {
-      if (enough != nullptr && enough->state == Upload::State::stored && wants_early_commit(*inode))
-        co_return Result<void>();
       const auto until = std::max(since, progress_at_) + core_.client.timeout() + kLastPutWithin;
       if (runtime.now() >= until && core_.client.has_outage())
         co_return Error{Errc::unavailable, "no node has accepted a block within the timeout"};
@@ -501,14 +498,6 @@ awaitable<Result<void>> WriteBehind::stored(std::shared_ptr<InodeState> inode,
       co_return upload->error.value_or(Error{Errc::cancelled, "the mount is stopping"});
   }
   co_return Result<void>();
-}
-
-bool WriteBehind::wants_early_commit(const InodeState& inode) {
-  const auto now = core_.runtime().now();
-  if (!was_link_slow(kProgressReportedFor) || inode.appending.is_on() || !inode.waiting_writes.all.empty() ||
-      inode.writer.is_recalled() || inode.writer.is_idle(now))
-    return false;
-  return needs_commit(inode, now) || !core_.writers.may_write_behind(inode);
 }
 
 awaitable<void> WriteBehind::abandon_pending(std::shared_ptr<InodeState> inode,
@@ -588,7 +577,6 @@ awaitable<void> WriteBehind::commit_in_background(std::shared_ptr<InodeState> in
   auto done = co_await commit(inode);
   using Outcome = BackgroundCommit::Outcome;
   inode->background_commit.ended(done ? Outcome::committed : Outcome::failed, core_.runtime().now());
-  core_.dirty.changed().notify_all();
   if (!done)
     spdlog::warn("inode {:x}: cannot write its cached data back to the ring: {}", inode->ino, done.error().text());
 }

@@ -139,14 +139,9 @@ class WriteBehind {
   void store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload);
   awaitable<Result<void>> put(Ino ino, Upload& upload);
   awaitable<void> store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload);
-  /// Gives up once no block at all was stored for the mount's timeout, counted from `since` at the earliest. Returns
-  /// early if `enough` is stored and wants_early_commit().
+  /// Gives up once no block at all was stored for the mount's timeout, counted from `since` at the earliest.
   awaitable<Result<void>> stored(std::shared_ptr<InodeState> inode, std::vector<std::shared_ptr<Upload>> uploads,
-                                 Time since, const Upload* enough);
-  /// Returns true if blocks were moving over a slow link within this time.
-  bool was_link_slow(Duration within) const { return core_.runtime().now() - within < moving_at_; }
-  /// A commit of all dirty data would empty the queue of blocks, and a slow link would then stand idle.
-  bool wants_early_commit(const InodeState& inode);
+                                 Time since);
   /// Begins to store the blocks, and returns null if the caller has to wait for them.
   std::shared_ptr<PendingBlocks> store_behind(const std::shared_ptr<InodeState>& inode,
                                               const std::vector<std::shared_ptr<Upload>>& uploads);

@@ -24,12 +24,6 @@ awaitable<Result<void>> WriteBehind::commit_earlier_calls(std::shared_ptr<InodeS
     while (!may_keep(*inode, source) && DirtyChanges(*inode).waiting > 0) co_await core_.dirty.changed().wait();
     co_return Result<void>();
   }
-  // The first part of a background commit brings the delegation back.
-  while (source == Source::call && !may_keep(*inode, source) && DirtyChanges(*inode).others > 0 &&
-         wants_early_commit(*inode) && !inode->background_commit.rests(core_.runtime().now())) {
-    commit_later(inode);
-    co_await core_.dirty.changed().wait_for(core_.runtime(), kLeaseRound);
-  }
   while (!may_keep(*inode, source) && DirtyChanges(*inode).others > 0 &&
          !inode->appending.expects_rest(core_.runtime().now()))
     CO_TRY_VOID(co_await commit(inode));
