@@ -102,15 +102,18 @@ awaitable<bool> KernelSizes::lower_for_read(Ino ino, pid_t thread) {
   return wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax});
 }
 
-awaitable<void> KernelSizes::lower_for_reply(const wire::Attr& attr, pid_t thread, bool names_handle) {
+awaitable<Result<void>> KernelSizes::lower_for_reply(const wire::Attr& attr, pid_t thread, bool names_handle) {
   const auto ino = attr.ino();
-  if (!files_.is_writable(ino) || is_own_thread(thread)) co_return;
+  if (!files_.is_writable(ino) || is_own_thread(thread)) co_return Result<void>();
   // lseek(2) holds the inode's lock itself, and needs the reply's size.
   const auto call = names_handle ? system_call_of(thread) : std::nullopt;
-  if (call && call->number == SYS_lseek) co_return;
-  if (co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax}) || (names_handle && !call)) co_return;
+  if (call && call->number == SYS_lseek) co_return Result<void>();
+  if (co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax})) co_return Result<void>();
+  // This may be an lseek(2), which would explain a probe that is still waiting.
+  if (names_handle && !call) co_return lowering_.contains(ino) ? Result<void>() : refuse_lock_holder(ino);
   // A short read can still lower the size, and zeroes no write.
   if (has_same_permissions(attr)) invalidator_.forget_attributes(ino);
+  co_return Result<void>();
 }
 
 awaitable<bool> KernelSizes::wait_until_lowered(Ino ino, pid_t thread, Patience patience) {
@@ -134,7 +137,11 @@ awaitable<bool> KernelSizes::wait_until_lowered(Ino ino, pid_t thread, Patience 
 }
 
 Result<void> KernelSizes::check_short_read(Ino ino) {
-  const auto file = invalidator_.was_notified(ino) ? files_.open_state(ino) : std::nullopt;
+  return invalidator_.was_notified(ino) ? refuse_lock_holder(ino) : Result<void>();
+}
+
+Result<void> KernelSizes::refuse_lock_holder(Ino ino) {
+  const auto file = files_.open_state(ino);
   if (!file || !file->has_locks) return {};
   if (!std::exchange(has_warned_, true))
     spdlog::warn(

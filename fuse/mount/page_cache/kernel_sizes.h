@@ -48,8 +48,8 @@ class KernelSizes {
   /// Lowers the size for a short read, whose pages are locked. Returns false if the size may still be too large.
   awaitable<bool> lower_for_read(Ino ino, pid_t thread);
   /// Lowers the size of a file that is open for writing, before a reply with its attributes would. If that fails, it
-  /// has the kernel ignore the reply where it can.
-  awaitable<void> lower_for_reply(const wire::Attr& attr, pid_t thread, bool names_handle);
+  /// has the kernel ignore the reply where it can, and else fails for a file with locks.
+  awaitable<Result<void>> lower_for_reply(const wire::Attr& attr, pid_t thread, bool names_handle);
   /// Call this after lower_for_read() has failed. It fails if the kernel could show a lock holder the padding.
   Result<void> check_short_read(Ino ino);
   /// After it has lowered the size for a read, the kernel truncates its page cache, and would also zero the bytes of a
@@ -88,6 +88,8 @@ class KernelSizes {
   };
   static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
 
+  /// Fails if the file has locks.
+  Result<void> refuse_lock_holder(Ino ino);
   bool has_same_permissions(const wire::Attr& attr);
   bool is_truncating(Ino ino) const { return lowering_.contains(ino) && lowering_.at(ino).is_truncating; }
   awaitable<bool> wait_until_lowered(Ino ino, pid_t thread, Patience patience);

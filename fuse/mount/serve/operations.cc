@@ -65,7 +65,7 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   if (!attr) co_return fail_lookup(request, {dir, name}, attr.error());
   // A directory that was moved out of the subtree must not lead to the ring's root, whose number is the top's node ID.
   if (attr->ino() == kRootIno && subtree_.top() != kRootIno) co_return request.finish(ESTALE);
-  if (sizes_.may_be_too_large(attr->ino())) co_await sizes_.lower_for_reply(*attr, thread, false);
+  if (sizes_.may_be_too_large(attr->ino())) std::ignore = co_await sizes_.lower_for_reply(*attr, thread, false);
   if (request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
     const auto answer = co_await moved_names_.check(*attr, {dir, name}, thread);
     if (answer == MovedNames::Answer::absent) co_return request.finish(ENOENT);
@@ -89,7 +89,10 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
   }
   // fstat(2) names no handle, and shows the reply's size also if the kernel ignores it.
   if (attr && attr->type() == wire::FILE_REGULAR) {
-    if (sizes_.may_be_too_large(ino)) co_await sizes_.lower_for_reply(*attr, request.process(), handle != 0);
+    if (sizes_.may_be_too_large(ino))
+      if (const auto safe = co_await sizes_.lower_for_reply(*attr, request.process(), handle != 0);
+          !safe && !is_all_direct_)
+        co_return request.fail(safe.error());
     const bool may_raise = handle != 0 || sizes_.has_only_grown(*attr);
     if (handle == 0) sizes_.note_reply(*attr);
     if (may_raise) co_await sizes_.raise(ino, false);

@@ -216,7 +216,9 @@ def a_lock_finds_a_truncation_that_an_earlier_worker_has_missed():
 
 def an_uncorrected_size_gives_errors():
     write("file", b"old")
-    fd, others = opened("file", os.O_RDWR), opened(other("file"), os.O_RDWR)
+    # An old file is read through the page cache.
+    os.utime("file", (0, 0))
+    fd, others = opened("file", os.O_RDONLY), opened(other("file"), os.O_RDWR)
 
     def read_after_truncation(size, is_invalidated):
         fcntl.flock(others, fcntl.LOCK_EX)
@@ -235,6 +237,9 @@ def an_uncorrected_size_gives_errors():
     assert b"ol" in (read_after_truncation(2, False) for _ in range(20))
     assert read_after_truncation(1, True) == "EIO"
     assert b"-o direct_io" in read(log)
+    # The smaller size would make the kernel zero a concurrent write.
+    opened("file", os.O_RDWR)
+    assert read_after_truncation(0, False) == "EIO"
 
     restart()
     write("unharmed", b"new")
