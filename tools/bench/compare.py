@@ -19,8 +19,9 @@ from world import World
 
 # Far longer than anything that is timed takes. What has not answered by then hangs.
 _PATIENCE_SECONDS = 600
-_PACKAGES = {"unshare": "util-linux", "mount": "mount", "ip": "iproute2", "git": "git", "tar": "tar", "cmp": "diffutils",
-             "rsync": "rsync"}
+_PACKAGES = {"unshare": "util-linux", "mount": "mount", "nsenter": "util-linux", "ip": "iproute2", "git": "git", "tar": "tar",
+             "cmp": "diffutils", "rsync": "rsync"}
+_DELAYS = ("round_trip", "node_round_trip", "sync_delay", "flush_time")
 
 
 def say(text):
@@ -38,8 +39,8 @@ def obstacle(chosen):
         return "there is no /dev/fuse here: modprobe fuse, or let this container have it"
     if (chosen.round_trip or chosen.node_round_trip) and not os.path.exists("/dev/net/tun"):
         return "a round trip needs /dev/net/tun: modprobe tun, or let this container have it"
-    if chosen.sync_delay and not shutil.which(slow_sync.COMPILER):
-        return "--sync-delay needs a C compiler: apt-get install gcc"
+    if (chosen.sync_delay or chosen.flush_time) and not shutil.which(slow_sync.COMPILER):
+        return "--sync-delay and --flush-time need a C compiler: apt-get install gcc"
     if not os.path.isdir(chosen.dir):
         return f"--dir {chosen.dir}: there is no such directory"
     if chosen.json:
@@ -91,9 +92,9 @@ class Comparison:
 
     def _session(self, target, works, folder):
         """Returns which works are done (None: the target did not even start) and, if some are left, why."""
-        done = None
-        order = {"target": target, "works": works, "scale": self._chosen.scale, "round_trip": self._chosen.round_trip / 1000,
-                 "node_round_trip": self._chosen.node_round_trip / 1000, "sync_delay": self._chosen.sync_delay / 1000}
+        done, totals = None, {}
+        delays = {name: getattr(self._chosen, name) / 1000 for name in _DELAYS}
+        order = {"target": target, "works": works, "rows": self._chosen.rows, "scale": self._chosen.scale, **delays}
         with World(folder, order) as world:
             try:
                 for message in world.messages(_PATIENCE_SECONDS):
@@ -105,23 +106,26 @@ class Comparison:
                     elif "error" in message:
                         return done, message["error"]
                     elif message["row"] in self._chosen.rows:
-                        self._add(target, **message)
+                        totals[message["row"]] = message  # It includes the row's earlier passes.
             except TimeoutError as error:
                 return done, str(error)
+            finally:
+                for message in totals.values():
+                    self._add(target, **message)
         return done, None if done == works else f"it ended too early: {world.last_words()}"
 
-    def _add(self, target, row, count, seconds, cpu, disturbed, least_share, wrong):
+    def _add(self, target, row, count, seconds, cpu, disturbed, least_share, wrong, counters):
         # The kernel counts CPU time in hundredths of a second: 0 means that too little was used to be measured.
         self.figures.append(report.Figure(target, row, BY_NAME[row].value(count, seconds), cpu / count if cpu else None,
-                                          disturbed, least_share, wrong))
+                                          disturbed, least_share, wrong,
+                                          {name: value / count for name, value in counters.items()}))
         if wrong and target.startswith("chordfs"):
             self.failures.append({"target": target, "work": BY_NAME[row].work, "why": wrong})
 
 
 def machine(chosen):
     return {"started": time.strftime("%Y-%m-%d %H:%M"), "kernel": platform.release(), "cores": os.cpu_count(),
-            "rounds": chosen.rounds, "scale": chosen.scale, "round_trip_ms": chosen.round_trip,
-            "node_round_trip_ms": chosen.node_round_trip, "sync_delay_ms": chosen.sync_delay}
+            "rounds": chosen.rounds, "scale": chosen.scale, **{f"{name}_ms": getattr(chosen, name) for name in _DELAYS}}
 
 
 def compare(chosen, comparison, names):

@@ -1,7 +1,7 @@
 """The network between the mounts and the servers of a world, with a round trip of a chosen length.
 
-Not every kernel has netem, so the mounts get a network namespace of their own, and a thread delays each packet between two TUN
-devices. What the servers send to each other can be delayed in the same way.
+The mounts have a network namespace of their own, so that their traffic can be counted. Not every kernel has netem, so a thread
+delays each packet between two TUN devices. What the servers send to each other can be delayed in the same way.
 """
 
 import collections
@@ -44,9 +44,7 @@ def _forward(one: int, other: int, delay: float) -> None:
             os.write(device, packet)
 
 
-def connect(servers_address: str, round_trip: float) -> None:
-    """Makes the mounts' end, `round_trip` seconds from the servers. The link works for as long as this process runs."""
-    near, far = _tun("to-mounts"), _tun("to-servers")
+def _configure_ends(servers_address: str) -> None:
     run("ip", "netns", "add", _NAMESPACE)
     run("ip", "link", "set", "to-servers", "netns", _NAMESPACE)
     run(*ON_FAR_SIDE, "ip", "link", "set", "lo", "up")
@@ -54,7 +52,25 @@ def connect(servers_address: str, round_trip: float) -> None:
                                   (ON_FAR_SIDE, "to-servers", _MOUNTS_ADDRESS, servers_address)):
         run(*side, "ip", "address", "add", own, "peer", peer, "dev", name)
         run(*side, "ip", "link", "set", name, "mtu", str(_MTU), "up")
+
+
+def connect(servers_address: str, round_trip: float) -> None:
+    """Makes the mounts' end, `round_trip` seconds from the servers. The link works for as long as this process runs."""
+    near, far = _tun("to-mounts"), _tun("to-servers")
+    _configure_ends(servers_address)
     threading.Thread(target=_forward, args=(near, far, round_trip / 2), daemon=True).start()
+
+
+def connect_directly(servers_address: str) -> None:
+    """Makes the mounts' end without a delay, and without a thread that would take processor time."""
+    run("ip", "link", "add", "name", "to-mounts", "type", "veth", "peer", "name", "to-servers")
+    _configure_ends(servers_address)
+
+
+def traffic() -> int:
+    """Returns the bytes that have crossed the mounts' link in both directions, with their headers."""
+    fields = pathlib.Path("/proc/net/dev").read_text(encoding="ascii").partition("to-mounts:")[2].split()
+    return int(fields[0]) + int(fields[8])
 
 
 def separate_servers(address: str, round_trip: float) -> None:

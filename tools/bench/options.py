@@ -51,6 +51,9 @@ def parse(arguments):
                         help="the same between the servers (default: none)")
     parser.add_argument("--sync-delay", metavar="MS", type=_above_zero(float), default=0.0,
                         help="each fsync and fdatasync of a server takes so many milliseconds longer (default: none)")
+    parser.add_argument("--flush-time", metavar="MS", type=_above_zero(float), default=0.0,
+                        help="each server's disk runs one flush at a time, of so many milliseconds; flushes are counted "
+                             "(default: none)")
     parser.add_argument("--json", metavar="FILE", help="write all figures to this file, too")
     parser.add_argument("--dir", metavar="DIR", default="/var/tmp",
                         help="where the scratch directory is made: the disk that is measured (default: /var/tmp)")

@@ -5,6 +5,17 @@ import statistics
 
 from rows import ROWS
 
+# What is counted during each row, by its name in JSON, and the heading of its table.
+COUNTERS = {
+    "link_bytes": "bytes on the mounts' link",
+    "flushes": "flushes of one server's disk",
+    "requests": "requests of the mounts",
+    "block_reads": "block reads of the mounts",
+    "log_entries": "log entries",
+    "mount_loop_us": "CPU time of the mounts' event loops, µs",
+    "node_loop_us": "CPU time of the nodes' event loops, µs",
+}
+
 
 @dataclasses.dataclass(frozen=True)
 class Figure:
@@ -16,6 +27,7 @@ class Figure:
     disturbed: bool = False  # Programs outside the benchmark used more than a tenth of a core meanwhile.
     least_share: float | None = None  # The slowest mount's operations, as a part of the fastest one's.
     wrong: str = ""  # What the files lacked afterwards.
+    counts: dict[str, float] = dataclasses.field(default_factory=dict)  # of COUNTERS, for one operation
 
 
 def printable(text):
@@ -44,6 +56,11 @@ def cell(values, mark=""):
     return middle if len(values) == 1 else f"{middle} ({number(min(values))}–{number(max(values))})"
 
 
+def _counts(figures, name):
+    """Counts prefer undisturbed rounds too, because load changes the size of batches."""
+    return [figure.counts[name] for figure in _telling(figures) if name in figure.counts]
+
+
 def _table(titles, head, cells):
     """`cells`: the first column's text, then one for each target."""
     lines = [f"| {' | '.join([head, *titles.values()])} |", "|---" * (len(titles) + 1) + "|"]
@@ -53,6 +70,7 @@ def _table(titles, head, cells):
 def markdown(figures, titles):
     """`titles`: of each target by its name, in the order of their columns."""
     speeds, costs, fairness, losses, marked = [], [], [], [], False
+    counts = {name: [] for name in COUNTERS}
     for row in ROWS:
         columns = [_telling([f for f in figures if (f.target, f.row) == (name, row.name)]) for name in titles]
         if not any(columns):
@@ -71,6 +89,9 @@ def markdown(figures, titles):
         used = [[f.cpu * 1e6 for f in column if f.cpu is not None] for column in columns]
         if any(used):
             costs.append([f"{row.text}, per {row.counted}", *map(cell, used)])
+        for name, table in counts.items():
+            if any(counted := [_counts(column, name) for column in columns]):
+                table.append([f"{row.text}, per {row.counted}", *map(cell, counted)])
     lines = _table(titles, "speed", speeds)
     if marked:
         lines += ["", "†: other programs used more than a tenth of a core meanwhile, in every round."]
@@ -80,6 +101,9 @@ def markdown(figures, titles):
         lines += ["", *_table(titles, "slowest mount / fastest mount", fairness)]
     if costs:
         lines += ["", *_table(titles, "CPU time of all its processes, µs", costs)]
+    for name, table in counts.items():
+        if table:
+            lines += ["", *_table(titles, COUNTERS[name], table)]
     return "\n".join(lines)
 
 
@@ -92,8 +116,9 @@ def as_json(figures, failures, machine, versions):
             mine = [f for f in figures if (f.target, f.row) == (name, row.name)]
             if mine:
                 rounds = [{"value": f.value, "cpu_seconds": f.cpu, "disturbed": f.disturbed, "least_share": f.least_share,
-                           "wrong": f.wrong} for f in mine]
-                targets[name] = {"median": statistics.median(f.value for f in _telling(mine)), "rounds": rounds}
+                           "wrong": f.wrong, "counts": f.counts} for f in mine]
+                counts = {counter: statistics.median(values) for counter in COUNTERS if (values := _counts(mine, counter))}
+                targets[name] = {"median": statistics.median(f.value for f in _telling(mine)), "counts": counts, "rounds": rounds}
         if targets:
             rows.append({"row": row.name, "text": row.text, "unit": row.unit, "targets": targets})
     return {"machine": machine, "versions": versions, "rows": rows, "failures": failures}

@@ -1,7 +1,7 @@
 """What runs inside a world (world.py): starts one target, mounts it, measures, and says each figure as a line of JSON.
 
-Its only argument is the order: {"target": NAME, "works": [NAME…], "scale": NUMBER, "folder": PATH}, with "round_trip",
-"node_round_trip" and "sync_delay" in seconds.
+Its only argument is the order: {"target": NAME, "works": [NAME…], "rows": [NAME…], "scale": NUMBER, "folder": PATH}, with
+"round_trip", "node_round_trip", "sync_delay" and "flush_time" in seconds.
 """
 
 import json
@@ -13,7 +13,8 @@ import threading
 
 import link
 from processes import run
-from slow_sync import delayed_syncs
+from rows import BY_NAME
+from slow_sync import SlowDisks
 from stage import Stage
 from targets import TARGETS
 from work import WORKS
@@ -30,11 +31,6 @@ def say(**message):
     print(json.dumps(message), flush=True)
 
 
-def has_link(order):
-    """The mounts need a network of their own also if only the servers' packets are delayed."""
-    return order["round_trip"] or order["node_round_trip"]
-
-
 def first_process(order):
     """Process 1 of the world: buries daemons that have ended, and ends with its standard input or with the measuring process.
 
@@ -47,8 +43,10 @@ def first_process(order):
     run("mount", "-t", "proc", "proc", "/proc")
     run("ip", "link", "set", "lo", "up")
     run("ip", "address", "add", f"{ADDRESS}/32", "dev", "lo")
-    if has_link(order):
+    if order["round_trip"]:
         link.connect(ADDRESS, order["round_trip"])
+    else:
+        link.connect_directly(ADDRESS)
     if order["node_round_trip"]:
         link.separate_servers(ADDRESS, order["node_round_trip"])
     measuring = subprocess.Popen([sys.executable, "-B", __file__, json.dumps(order)], stdin=subprocess.DEVNULL)
@@ -64,14 +62,21 @@ def first_process(order):
 
 
 def measure(order):
-    target = TARGETS[order["target"]](FOLDER, ADDRESS, link.ON_FAR_SIDE if has_link(order) else ())
-    with delayed_syncs(FOLDER, order["sync_delay"]):
+    target = TARGETS[order["target"]](FOLDER, ADDRESS, link.ON_FAR_SIDE)
+    disks = SlowDisks(FOLDER, sync_delay=order["sync_delay"], flush_time=order["flush_time"])
+    with disks.preloaded():
         target.start()
-    stage = Stage(target, FOLDER, MACHINE, order["scale"], say)
+
+    def counters():
+        flushes = {"flushes": disks.flushes() / target.servers} if order["flush_time"] and target.servers else {}
+        return {"link_bytes": link.traffic(), **flushes, **target.counters()}
+
+    stage = Stage(target, FOLDER, MACHINE, order["scale"], say, rows=order["rows"], counters=counters)
     say(version=target.version())
     for work in order["works"]:
-        with stage.fresh_folder(work):
-            WORKS[work](stage)
+        for number in stage.passes(*(row.name for row in BY_NAME.values() if row.work == work)):
+            with stage.fresh_folder(f"{work}{number}"):
+                WORKS[work](stage)
         say(done=work)
 
 

@@ -1,29 +1,40 @@
-"""Makes the syncs of the servers slower, as on spinning disks, by a preloaded library."""
+"""Makes the syncs of the servers slower, as on spinning disks, by preloading slow_sync.c."""
 
 import contextlib
 import os
 import pathlib
+import struct
 from collections.abc import Iterator
 
 from processes import run
 
 COMPILER = "cc"
-_SOURCE = """\
-#include <sys/syscall.h>
-#include <unistd.h>
-int fsync(int file) { usleep(DELAY); return syscall(SYS_fsync, file); }
-int fdatasync(int file) { usleep(DELAY); return syscall(SYS_fdatasync, file); }
-"""
+_COUNTER = struct.Struct("Q")
 
 
-@contextlib.contextmanager
-def delayed_syncs(folder: pathlib.Path, seconds: float) -> Iterator[None]:
-    """Each fsync and fdatasync of a program that is started in this context takes so much longer."""
-    if seconds:
-        source, library = folder / "slow_sync.c", folder / "slow_sync.so"
-        source.write_text(_SOURCE, encoding="ascii")
-        run(COMPILER, "-shared", "-fPIC", f"-DDELAY={round(seconds * 1e6)}", "-o", library, source)
-        os.environ["LD_PRELOAD"] = str(library)
-    yield
-    if seconds:
-        del os.environ["LD_PRELOAD"]
+class SlowDisks:
+    """Each fsync and fdatasync takes `sync_delay` seconds longer. Each sync then waits for a flush of `flush_time` seconds."""
+
+    def __init__(self, folder: pathlib.Path, *, sync_delay: float, flush_time: float) -> None:
+        self._library, self._counter = folder / "slow_sync.so", folder / "flushes"
+        self._sync_delay, self._flush_time = sync_delay, flush_time
+
+    @contextlib.contextmanager
+    def preloaded(self) -> Iterator[None]:
+        """Each program that is started in this context gets a slow disk of its own."""
+        if not self._sync_delay and not self._flush_time:
+            yield
+            return
+        self._counter.write_bytes(_COUNTER.pack(0))
+        run(COMPILER, "-shared", "-fPIC", "-pthread", f"-DDELAY_US={round(self._sync_delay * 1e6)}",
+            f"-DFLUSH_US={round(self._flush_time * 1e6)}", f'-DCOUNTER="{self._counter}"', "-o", self._library,
+            pathlib.Path(__file__).with_suffix(".c"))
+        os.environ["LD_PRELOAD"] = str(self._library)
+        try:
+            yield
+        finally:
+            del os.environ["LD_PRELOAD"]
+
+    def flushes(self) -> int:
+        """Returns how many flushes all disks have finished."""
+        return int(_COUNTER.unpack(self._counter.read_bytes())[0])

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# tools/bench: its shortest row measured on a real ring; and when it is stopped in the middle, nothing of it is left.
+# tools/bench: one row measured on a real ring, and some with their counts on a slow disk. When it is stopped in the middle,
+# nothing of it is left.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
@@ -21,6 +22,26 @@ row, = json.load(open(sys.argv[1]))["rows"]
 assert row["row"] == "mkdir" and row["targets"]["chordfs"]["median"] > 0, row' figures
 nothing_left
 step "measured: $(grep mkdir table | head -n 1)"
+
+rows=home-create,home-create-by-16,create-30k,append-fsync,random-read-4k-by-32
+rows+=,image-read,image-reread,shuffled-read,shuffled-reread
+"${bench[@]}" --rows "$rows" --flush-time 1 --rounds 1 --scale 0.01 --json figures >table 2>log/bench ||
+  { cat log/bench >&2; fail "the benchmark on a slow disk"; }
+is "the rows" "$(field "','.join(row['row'] for row in j['rows'])" <figures)" "$rows"
+at_least() {  # at_least ROW COUNTER VALUE
+  is "$1 has $2 of at least $3" \
+    "$(field "{row['row']: row for row in j['rows']}['$1']['targets']['chordfs']['counts']['$2'] >= $3" <figures)" True
+}
+# Two of three disks have synced when fsync returns.
+at_least append-fsync flushes 0.6
+at_least append-fsync log_entries 0.6
+at_least append-fsync requests 1
+at_least shuffled-read link_bytes 1e6
+at_least image-read block_reads 0.1
+at_least image-read mount_loop_us 1
+at_least image-read node_loop_us 1
+nothing_left
+step "counted on a slow disk"
 
 "${bench[@]}" >table 2>log/bench &
 pid=$!

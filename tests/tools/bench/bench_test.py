@@ -1,17 +1,22 @@
 #!/usr/bin/env python3
-"""The parts of tools/bench that start nothing: its command line, its figures, its table."""
+"""The parts of tools/bench that start no server: its command line, its figures, its table, its slow disk."""
 
 import contextlib
 import io
 import pathlib
+import shutil
 import sys
+import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "tools/bench"))
 
 import options
 import report
+import slow_sync
+from processes import run
 from rows import BY_NAME, ROWS
+from tally import Tally
 from targets import TARGETS, USUAL
 from work import WORKS
 
@@ -68,6 +73,54 @@ class Targets(unittest.TestCase):
                 self.assertEqual(bool(target.programs), bool(target.remedy))
 
 
+class Passes(unittest.TestCase):
+    def test_counters_grow_only_within_sections(self):
+        tally = Tally()
+        tally.add_counters(before={"requests": 10}, after={"requests": 13})
+        tally.add_counters(before={"requests": 50}, after={"requests": 54})
+        self.assertEqual({"requests": 7}, tally.message()["counters"])
+
+    def test_the_least_fair_section_counts(self):
+        tally = Tally()
+        for shares in ([2, 4], [4, 1], [3, 3]):
+            tally.add_shares(shares)
+        self.assertEqual(0.25, tally.least_share)
+
+
+@unittest.skipUnless(shutil.which(slow_sync.COMPILER), "there is no C compiler")
+class SlowDisk(unittest.TestCase):
+    def flushes(self, program, flush_time=0.001, sync_delay=0):
+        """Runs a Python program on a slow disk. `file` is a descriptor that it can sync."""
+        # In memory, so that syncfs does not wait for what other tests have written.
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as memory, tempfile.TemporaryDirectory() as folder:
+            disks = slow_sync.SlowDisks(pathlib.Path(folder), sync_delay=sync_delay, flush_time=flush_time)
+            with disks.preloaded():
+                run(sys.executable, "-c", f"import ctypes, os, threading, time\nfile = os.open({memory!r}, 0)\n{program}")
+            return disks.flushes()
+
+    def test_each_kind_of_sync_needs_a_flush(self):
+        self.assertEqual(3, self.flushes("os.fsync(file); os.fdatasync(file); ctypes.CDLL(None).syncfs(file)"))
+
+    def test_a_failed_sync_keeps_its_error(self):
+        with self.assertRaisesRegex(RuntimeError, "Bad file descriptor"):
+            self.flushes("os.fsync(999)")
+
+    def test_a_sync_delay_alone_counts_nothing(self):
+        self.assertEqual(0, self.flushes("os.fsync(file)", flush_time=0, sync_delay=0.001))
+
+    def test_waiting_syncs_share_a_flush_and_flushes_do_not_overlap(self):
+        with tempfile.NamedTemporaryFile() as elapsed:
+            flushes = self.flushes(f"""
+start = time.monotonic()
+threads = [threading.Thread(target=lambda: [os.fsync(file) for _ in range(4)]) for _ in range(16)]
+for thread in threads: thread.start()
+for thread in threads: thread.join()
+open({elapsed.name!r}, "w").write(str(time.monotonic() - start))""", flush_time=0.05)
+            # A slow machine can only make this longer.
+            self.assertGreaterEqual(float(elapsed.read()), flushes * 0.05)
+        self.assertIn(flushes, range(4, 16 * 4))
+
+
 class Report(unittest.TestCase):
     def test_numbers_are_as_exact_as_they_can_be_read(self):
         for value, text in ((12345.6, "12,346"), (99.96, "100.0"), (1.26, "1.3"), (0.456, "0.46"), (0.00123, "0.0012"), (0, "0")):
@@ -110,11 +163,22 @@ class Report(unittest.TestCase):
     def test_json_has_every_round(self):
         measured = [*figures("seen", "chordfs", 3, 1, 2), *figures("mkdir", "chordfs", 100, cpu=0.5)]
         mkdir, seen = report.as_json(measured, [], {}, {"chordfs": "1.0", "moosefs": "3.0"})["rows"]
-        self.assertEqual({"chordfs": {"median": 100, "rounds": [{"value": 100, "cpu_seconds": 0.5, "disturbed": False,
-                                                                 "least_share": None, "wrong": ""}]}},
+        self.assertEqual({"chordfs": {"median": 100, "counts": {},
+                                      "rounds": [{"value": 100, "cpu_seconds": 0.5, "disturbed": False, "least_share": None,
+                                                  "wrong": "", "counts": {}}]}},
                          mkdir["targets"])
         chordfs = seen["targets"]["chordfs"]
         self.assertEqual((2, [3, 1, 2]), (chordfs["median"], [each["value"] for each in chordfs["rounds"]]))
+
+    def test_a_counter_has_a_table_if_some_target_has_counted_it(self):
+        measured = [*(report.Figure("chordfs", "create-30k", 9, None, counts={"requests": count}) for count in (0, 2, 7)),
+                    *figures("create-30k", "moosefs", 5)]
+        self.assertEqual(
+            ["| requests of the mounts | ChordFS | MooseFS |\n"
+             "|---|---|---|\n"
+             "| create files of 30 KB, per file | 2.0 (0–7.0) | – |"], report.markdown(measured, TITLES).split("\n\n")[1:])
+        row, = report.as_json(measured, [], {}, TITLES)["rows"]
+        self.assertEqual([{"requests": 2}, {}], [target["counts"] for target in row["targets"].values()])
 
     def test_what_programs_print_stays_in_its_line_and_cell(self):
         self.assertEqual("one two [31m \\| three", report.printable("one\n two \x1b[31m | three\r\n"))

@@ -10,7 +10,6 @@ class GlusterFS(Target):
     title = "GlusterFS"
     programs = ("glusterd", "gluster", "glusterfs", "mount.glusterfs")
     remedy = "apt-get install glusterfs-server"
-    bricks = 3
     layout: tuple[str, ...] = ("replica", "3")
 
     def start(self):
@@ -22,7 +21,7 @@ class GlusterFS(Target):
             run("mount", "--bind", own, place)
         run("glusterd")
         wait_until("glusterd answers", lambda: succeeds("gluster", "--mode=script", "volume", "list"))
-        bricks = [f"{self.address}:{self.folder}/brick{i}" for i in range(self.bricks)]
+        bricks = [f"{self.address}:{self.folder}/brick{i}" for i in range(self.servers)]
         # Without "force" it takes no bricks on the disk of the system.
         run("gluster", "--mode=script", "volume", "create", "bench", *self.layout, *bricks, "force")
         run("gluster", "--mode=script", "volume", "start", "bench")
@@ -36,5 +35,5 @@ class GlusterFS(Target):
 
 class Dispersed(GlusterFS):
     title = "GlusterFS 4+2"
-    bricks = 6
+    servers = 6
     layout = ("disperse", "6", "redundancy", "2")

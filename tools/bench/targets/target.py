@@ -1,5 +1,6 @@
 """What every target has."""
 
+import os
 import shutil
 
 from processes import run
@@ -13,6 +14,7 @@ class Target:
     title = ""
     programs = ()  # that it needs
     remedy = ""  # how to get them
+    servers = 3  # that store data
 
     def __init__(self, folder, address, on_client):
         """`on_client`: the words that make a command run in the network of the mounts."""
@@ -32,6 +34,18 @@ class Target:
 
     def mount(self, point):
         raise NotImplementedError
+
+    def write_back(self, point):
+        """Returns when the mount has sent its changes. The kernel does not pass syncfs(2) on to FUSE, so this syncs the root."""
+        root = os.open(point, os.O_RDONLY)
+        try:
+            os.fsync(root)
+        finally:
+            os.close(root)
+
+    def counters(self):
+        """Returns the values of report.COUNTERS that only this system has."""
+        return {}
 
     def forget(self):
         """Empties what caches the servers have of their own, if they can do that."""

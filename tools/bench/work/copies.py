@@ -10,9 +10,10 @@ def copies(stage):
     with stage.timed("cp-to") as timing:
         run("cp", original, copy)
         timing.count = megabytes
-    stage.cold()
-    with stage.timed("cp-from") as timing:
-        run("cp", copy, back)
-        timing.count = megabytes
-    run("cmp", original, back)
-    run("rm", original, back)
+    for _ in stage.passes("cp-from"):
+        stage.cold()
+        with stage.timed("cp-from") as timing:
+            run("cp", copy, back)
+            timing.count = megabytes
+        run("cmp", original, back)
+        run("rm", back)

@@ -26,13 +26,15 @@ def files(stage):
         timing.count = stage.repeat(lambda path: create(path, contents), paths, 10)
     del paths[timing.count:]
     for row, look in (("stat-cold", os.stat), ("read-cold", read)):
+        for _ in stage.passes(row):
+            stage.cold()
+            with stage.timed(row) as timing:
+                timing.count = stage.repeat(look, paths, 5)
+    for _ in stage.passes("ls-lR"):
         stage.cold()
-        with stage.timed(row) as timing:
-            timing.count = stage.repeat(look, paths, 5)
-    stage.cold()
-    with stage.timed("ls-lR") as timing:
-        run("ls", "-lR", stage.folder)
-        timing.count = len(paths)
+        with stage.timed("ls-lR") as timing:
+            run("ls", "-lR", stage.folder)
+            timing.count = len(paths)
     with stage.timed("rm-rf") as timing:
         run("rm", "-rf", *folders)
         timing.count = len(paths)

@@ -23,7 +23,7 @@ def _names(stage, processes, suffix):
     def timed(row, operation, counts):
         """operation(folder, number) for so many numbers in each process's folder; returns how many of them were done."""
         def work(i):
-            return stage.repeat(lambda number: operation(folders[i], number), range(counts[i]), 2)
+            return stage.repeat(lambda number: operation(folders[i], number), range(counts[i]), 3)
         with stage.timed(row + suffix) as timing:
             done = at_once(processes, work)
             timing.count = sum(done)

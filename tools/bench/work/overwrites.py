@@ -1,5 +1,6 @@
 """How long after a file was overwritten and closed another mount reads the old contents still."""
 
+import itertools
 import time
 
 from work.files import read
@@ -24,5 +25,5 @@ def overwrites(stage):
 
     write(b"the first")  # The other mount has read the file before it changes, and may remember it.
     with stage.timed("seen") as timing:
-        timing.count = stage.repeat(once, range(100), 4)
+        timing.count = stage.repeat(once, itertools.count(), 4)
         timing.seconds = waited

@@ -37,8 +37,9 @@ def streams_by_4(stage):
 def _streams(stage, processes, mebibytes, row):
     with stage.timed(f"{row}-write") as timing:
         timing.count = written = sum(at_once(processes, lambda i: write_stream(f"{stage.folder}/{i}", mebibytes)))
-    stage.cold()
-    with stage.timed(f"{row}-read") as timing:
-        timing.count = sum(at_once(processes, lambda i: read_stream(f"{stage.folder}/{i}")))
-    if timing.count != written:
-        raise RuntimeError(f"{written} MB were written, {timing.count} MB read")
+    for _ in stage.passes(f"{row}-read"):
+        stage.cold()
+        with stage.timed(f"{row}-read") as timing:
+            timing.count = sum(at_once(processes, lambda i: read_stream(f"{stage.folder}/{i}")))
+        if timing.count != written:
+            raise RuntimeError(f"{written} MB were written, {timing.count} MB read")

@@ -39,13 +39,14 @@ def trees(stage):
     time.sleep(1.1)
     run(*status)
     for row in ("git-status", "git-status-cold"):
-        if row == "git-status-cold":
-            stage.cold()
-        with stage.timed(row) as timing:
-            changes = run(*status)
-            timing.count = 1
-        if changes:
-            raise RuntimeError(f"git sees changes in a fresh clone: {changes[:200]}")
+        for _ in stage.passes(row):
+            if row == "git-status-cold":
+                stage.cold()
+            with stage.timed(row) as timing:
+                changes = run(*status)
+                timing.count = 1
+            if changes:
+                raise RuntimeError(f"git sees changes in a fresh clone: {changes[:200]}")
     unpacked = f"{stage.folder}/unpacked"
     os.mkdir(unpacked)
     with stage.timed("tar-x") as timing:
