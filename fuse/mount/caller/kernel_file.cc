@@ -15,7 +15,6 @@
 #include <tuple>
 
 #include "fuse/mount/caller/system_call.h"
-#include "proto/base/at_end.h"
 #include "proto/base/process/mount_table.h"
 
 namespace chordfs::mount {
@@ -51,10 +50,9 @@ KernelFile::Ptr try_mount_points(const std::string& device, MountPoints mounts, 
   for (const auto& mount : read_mount_table()) {
     if (mounts == MountPoints::writable && mount.flags.starts_with("ro")) continue;
     if (mount.device != device || !cached_status(AT_FDCWD, mount.point, AT_NO_AUTOMOUNT, device)) continue;
-    const int top = open(mount.point.c_str(), flags | O_DIRECTORY | O_CLOEXEC);
-    if (top < 0) continue;
-    const AtEnd closing([top] { close(top); });
-    if (auto found = open_below(top)) return found;
+    const Descriptor top(open(mount.point.c_str(), flags | O_DIRECTORY | O_CLOEXEC));
+    if (!top.valid()) continue;
+    if (auto found = open_below(top.number())) return found;
   }
   return nullptr;
 }
@@ -98,25 +96,21 @@ KernelFile::Ptr KernelFile::by_alias(const std::string& alias, const FileId& fil
   });
 }
 
-KernelFile::~KernelFile() {
-  close(descriptor_);
-}
-
 std::optional<std::uint64_t> KernelFile::cached_size() const {
   struct statx status{};
-  if (statx(descriptor_, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &status) != 0) return std::nullopt;
+  if (statx(descriptor(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &status) != 0) return std::nullopt;
   return status.stx_size;
 }
 
 bool KernelFile::fetch_attributes() const {
   struct statx status{};
-  return statx(descriptor_, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &status) == 0;
+  return statx(descriptor(), "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &status) == 0;
 }
 
 /// vfs_removexattr() checks the permissions under the inode's lock, and for that fuse_permission() fetches expired
 /// attributes. Unless the check fails, the mount then refuses the name, which is in no namespace of Linux.
 bool KernelFile::fetch_attributes_locked() const {
-  const auto path = fmt::format("/proc/thread-self/fd/{}", descriptor_);
+  const auto path = fmt::format("/proc/thread-self/fd/{}", descriptor());
   return removexattr(path.c_str(), "chordfs.none") != 0 && (errno == EOPNOTSUPP || errno == EACCES);
 }
 

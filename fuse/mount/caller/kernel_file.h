@@ -10,6 +10,8 @@
 #include <optional>
 #include <string>
 
+#include "proto/base/descriptor.h"
+
 namespace chordfs::mount {
 
 struct FileId {
@@ -39,13 +41,8 @@ class KernelFile {
   static Ptr by_alias(const std::string& alias, const FileId& file, MountPoints mounts);
 
   explicit KernelFile(int descriptor) : descriptor_(descriptor) {}
-  ~KernelFile();
-  KernelFile(const KernelFile&) = delete;
-  KernelFile& operator=(const KernelFile&) = delete;
-  KernelFile(KernelFile&&) = delete;
-  KernelFile& operator=(KernelFile&&) = delete;
 
-  int descriptor() const { return descriptor_; }
+  int descriptor() const { return descriptor_.number(); }
   /// Makes no request, and waits for nothing.
   std::optional<std::uint64_t> cached_size() const;
   /// The kernel asks for the attributes, sets the size, and then waits for locked pages to truncate its page cache.
@@ -55,7 +52,7 @@ class KernelFile {
   bool fetch_attributes_locked() const;
 
  private:
-  const int descriptor_;
+  Descriptor descriptor_;
 };
 
 }  // namespace chordfs::mount

@@ -83,10 +83,6 @@ Error os_error(const std::string& path, int number) {
   return {code_of_errno(number), fmt::format("{}: {}", printable(path), std::generic_category().message(number))};
 }
 
-Descriptor::~Descriptor() {
-  if (fd_ >= 0) close(fd_);
-}
-
 std::uint32_t mode_of(const struct stat& status) {
   return status.st_mode & 0777U & ~umask_now();
 }
@@ -99,7 +95,7 @@ std::int64_t mtime_of(const struct stat& status) {
 
 LocalSource::LocalSource(Runtime& runtime, std::string path, Descriptor file, const struct stat& status)
     : path_(std::move(path)), file_(std::move(file)), status_(status) {
-  if (!regular()) pipe_ = waiter(runtime, file_.get());
+  if (!regular()) pipe_ = waiter(runtime, file_.number());
 }
 
 Result<LocalSource> LocalSource::open(Runtime& runtime, const std::string& path) {
@@ -107,9 +103,9 @@ Result<LocalSource> LocalSource::open(Runtime& runtime, const std::string& path)
   bool standard = path == "-";
   Descriptor file(standard ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
                            : ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK));
-  if (file.get() < 0) return os_error(path, errno);
+  if (file.number() < 0) return os_error(path, errno);
   struct stat status{};
-  if (fstat(file.get(), &status) != 0) return os_error(path, errno);
+  if (fstat(file.number(), &status) != 0) return os_error(path, errno);
   if (S_ISDIR(status.st_mode)) return os_error(path, EISDIR);
   if (!standard && !S_ISREG(status.st_mode))
     return Error{
@@ -125,7 +121,7 @@ std::optional<std::uint64_t> LocalSource::size() const {
 }
 
 void LocalSource::skip_hole() {
-  auto data = lseek(file_.get(), static_cast<off_t>(offset_), SEEK_DATA);
+  auto data = lseek(file_.number(), static_cast<off_t>(offset_), SEEK_DATA);
   // ENXIO: a hole up to the end. Anything else: no such file system.
   if (data >= 0)
     offset_ = static_cast<std::uint64_t>(data);
@@ -139,8 +135,8 @@ awaitable<Result<std::optional<LocalSource::Piece>>> LocalSource::next() {
   ssize_t got = -1;
   do {
     if (pipe_) co_await ready(*pipe_, asio::posix::stream_descriptor::wait_read);
-    got = regular() ? pread(file_.get(), buffer.data(), buffer.size(), static_cast<off_t>(offset_))
-                    : ::read(file_.get(), buffer.data(), buffer.size());
+    got = regular() ? pread(file_.number(), buffer.data(), buffer.size(), static_cast<off_t>(offset_))
+                    : ::read(file_.number(), buffer.data(), buffer.size());
   } while (got < 0 && (errno == EINTR || errno == EAGAIN));
   if (got < 0) co_return os_error(path_, errno);
   if (got == 0) co_return std::optional<Piece>();
@@ -189,17 +185,17 @@ Result<LocalTarget> LocalTarget::create(const std::string& path, const wire::Att
   auto name = path + ".part";
   int flags = O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | (part == Part::fresh ? O_EXCL : 0);
   Descriptor file(::open(name.c_str(), flags, 0600));
-  if (file.get() < 0 && errno == EEXIST)
+  if (file.number() < 0 && errno == EEXIST)
     return Error{Errc::exists,
                  printable(name) + " is left from an earlier download: continue it with --resume, or remove it"};
-  if (file.get() < 0) return os_error(name, errno);
+  if (file.number() < 0) return os_error(name, errno);
   LocalTarget target(path, source, std::move(file));
   struct stat status{};
-  if (fstat(target.file_.get(), &status) != 0) return os_error(name, errno);
+  if (fstat(target.file_.number(), &status) != 0) return os_error(name, errno);
   auto there = static_cast<std::uint64_t>(status.st_size);
   if (mtime_of(status) == source.mtime() && there <= source.size())
     target.begins_at_ = target.done_ = there;
-  else if (ftruncate(target.file_.get(), 0) != 0)
+  else if (ftruncate(target.file_.number(), 0) != 0)
     return os_error(name, errno);
   return target;
 }
@@ -209,7 +205,7 @@ Result<void> LocalTarget::write(std::uint64_t offset, const Bytes& bytes) {
   done_ = offset + rest.size();
   if (all_zero(rest)) return {};
   while (!rest.empty()) {
-    auto written = pwrite(file_.get(), rest.data(), rest.size(), static_cast<off_t>(offset));
+    auto written = pwrite(file_.number(), rest.data(), rest.size(), static_cast<off_t>(offset));
     if (written < 0 && errno == EINTR) continue;
     if (written < 0) return os_error(part_, errno);
     offset += static_cast<std::uint64_t>(written);
@@ -220,9 +216,9 @@ Result<void> LocalTarget::write(std::uint64_t offset, const Bytes& bytes) {
 
 Result<void> LocalTarget::finish() {
   timespec times[2] = {{.tv_sec = 0, .tv_nsec = UTIME_NOW}, to_timespec(source_.mtime())};
-  bool done = ftruncate(file_.get(), static_cast<off_t>(done_)) == 0 &&
-              fchmod(file_.get(), source_.mode() & 0777U & ~umask_now()) == 0 && futimens(file_.get(), times) == 0 &&
-              fsync(file_.get()) == 0;
+  bool done = ftruncate(file_.number(), static_cast<off_t>(done_)) == 0 &&
+              fchmod(file_.number(), source_.mode() & 0777U & ~umask_now()) == 0 &&
+              futimens(file_.number(), times) == 0 && fsync(file_.number()) == 0;
   if (!done) return os_error(part_, errno);
   if (std::rename(part_.c_str(), path_.c_str()) != 0) return os_error(path_, errno);
   return {};
@@ -235,7 +231,7 @@ void LocalTarget::remove() {
 void LocalTarget::keep() {
   // The source's time marks of which source it is; a part that cannot be marked is begun anew.
   timespec times[2] = {{.tv_sec = 0, .tv_nsec = UTIME_NOW}, to_timespec(source_.mtime())};
-  if (ftruncate(file_.get(), static_cast<off_t>(done_)) == 0) std::ignore = futimens(file_.get(), times);
+  if (ftruncate(file_.number(), static_cast<off_t>(done_)) == 0) std::ignore = futimens(file_.number(), times);
 }
 
 }  // namespace chordfs::cli

@@ -10,6 +10,7 @@
 
 #include "fuse/fs/filesystem.h"
 #include "proto/base/bytes.h"
+#include "proto/base/descriptor.h"
 
 namespace chordfs::cli {
 
@@ -20,23 +21,6 @@ Caller caller();
 std::uint32_t umask_now();
 
 Error os_error(const std::string& path, int number);
-
-/// A descriptor, closed with its owner.
-class Descriptor {
- public:
-  Descriptor() = default;
-  explicit Descriptor(int fd) : fd_(fd) {}
-  Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  Descriptor& operator=(Descriptor&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  ~Descriptor();
-  int get() const { return fd_; }
-
- private:
-  int fd_ = -1;
-};
 
 /// A file to read from start to end, holes left out; "-" is standard input.
 class LocalSource {

@@ -24,16 +24,16 @@ bool with_address(int (*call)(int, const sockaddr*, socklen_t), int socket, cons
 }
 }  // namespace
 
-Result<cli::Descriptor> Channel::listen(const std::string& path) {
-  cli::Descriptor listener(new_socket());
+Result<Descriptor> Channel::listen(const std::string& path) {
+  Descriptor listener(new_socket());
   ::unlink(path.c_str());
-  if (!with_address(::bind, listener.get(), path) || ::listen(listener.get(), 1) != 0)
+  if (!with_address(::bind, listener.number(), path) || ::listen(listener.number(), 1) != 0)
     return cli::os_error(path, errno);
   return listener;
 }
 
-Channel Channel::accept(const cli::Descriptor& listener) {
-  return Channel(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC));
+Channel Channel::accept(const Descriptor& listener) {
+  return Channel(::accept4(listener.number(), nullptr, nullptr, SOCK_CLOEXEC));
 }
 
 Channel Channel::connect(const std::string& path) {
@@ -45,7 +45,7 @@ Channel Channel::connect(const std::string& path) {
 void Channel::send(MountMessage::Kind kind, MountMessage message, const MountDescriptors& descriptors) const {
   message.set_kind(kind);
   mount::Packet packet{.text = message.SerializeAsString()};
-  for (const auto& descriptor : descriptors) packet.descriptors.push_back(descriptor.get());
+  for (const auto& descriptor : descriptors) packet.descriptors.push_back(descriptor.number());
   // Both sides send all their state after they have connected again, so no message is lost.
   if (is_open() && !mount::send_packet(socket(), std::move(packet))) ::shutdown(socket(), SHUT_RDWR);
 }

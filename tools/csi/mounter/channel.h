@@ -12,7 +12,7 @@
 namespace chordfs::csi {
 
 /// A mount's memory file and its /dev/fuse, or none. The mount lives for as long as any process has these.
-using MountDescriptors = std::vector<cli::Descriptor>;
+using MountDescriptors = std::vector<Descriptor>;
 
 class Channel {
  public:
@@ -22,13 +22,13 @@ class Channel {
   };
 
   Channel() = default;
-  static Result<cli::Descriptor> listen(const std::string& path);
+  static Result<Descriptor> listen(const std::string& path);
   /// These two return a closed Channel if they fail.
-  static Channel accept(const cli::Descriptor& listener);
+  static Channel accept(const Descriptor& listener);
   static Channel connect(const std::string& path);
 
-  bool is_open() const { return socket_.get() >= 0; }
-  int socket() const { return socket_.get(); }
+  bool is_open() const { return socket_.number() >= 0; }
+  int socket() const { return socket_.number(); }
   /// If the other side is gone, receive() reports it.
   void send(MountMessage::Kind kind, MountMessage message = {}, const MountDescriptors& descriptors = {}) const;
   std::optional<Received> receive() const;
@@ -36,7 +36,7 @@ class Channel {
  private:
   explicit Channel(int socket) : socket_(socket) {}
 
-  cli::Descriptor socket_;
+  Descriptor socket_;
 };
 
 }  // namespace chordfs::csi

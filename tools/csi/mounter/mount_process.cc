@@ -26,8 +26,8 @@ namespace chordfs::csi {
 namespace {
 static_assert(mount::kMemoryFormat == 1, "a mounter must still resume the mounts of earlier versions");
 
-bool is_readable(const cli::Descriptor& descriptor) {
-  pollfd asked{.fd = descriptor.get(), .events = POLLIN};
+bool is_readable(const Descriptor& descriptor) {
+  pollfd asked{.fd = descriptor.number(), .events = POLLIN};
   return ::poll(&asked, 1, 0) == 1;
 }
 
@@ -59,13 +59,13 @@ MountProcess::MountProcess(std::vector<std::string> command, const std::string& 
     ::setenv("CHORDFS_KEYS", keys.c_str(), 1);
     mount::bequeath(mount::kParentVariable, sockets[1]);
     if (!descriptors.empty()) {
-      mount::bequeath(mount::kMemoryVariable, descriptors.front().get());
-      mount::bequeath(mount::kDeviceVariable, descriptors.back().get());
+      mount::bequeath(mount::kMemoryVariable, descriptors.front().number());
+      mount::bequeath(mount::kDeviceVariable, descriptors.back().number());
     }
     become_keeper(std::move(command));
   }
-  log_ = cli::Descriptor(log[0]);
-  socket_ = cli::Descriptor(sockets[0]);
+  log_ = Descriptor(log[0]);
+  socket_ = Descriptor(sockets[0]);
   for (const int theirs : {log[1], sockets[1]}) ::close(theirs);
 }
 
@@ -73,7 +73,7 @@ void MountProcess::forward_log() {
   if (!is_readable(log_)) return;
   // This is all that a pipe holds, so no line is cut.
   std::string text(std::size_t{64} << 10, '\0');
-  const auto length = ::read(log_.get(), text.data(), text.size());
+  const auto length = ::read(log_.number(), text.data(), text.size());
   if (length <= 0) {
     log_ = {};
     return;
@@ -86,7 +86,7 @@ void MountProcess::forward_log() {
 
 MountDescriptors MountProcess::take_descriptors() {
   if (!is_readable(socket_)) return {};
-  const auto packet = mount::receive_packet(socket_.get()).value_or(mount::Packet());
+  const auto packet = mount::receive_packet(socket_.number()).value_or(mount::Packet());
   socket_ = {};
   return MountDescriptors(packet.descriptors.begin(), packet.descriptors.end());
 }
@@ -128,8 +128,8 @@ void MountProcess::cancel_flush() const {
 }
 
 int sync_directory(const std::string& path) {
-  const cli::Descriptor directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return directory.get() < 0 || ::fsync(directory.get()) != 0 ? errno : 0;
+  const Descriptor directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  return directory.number() < 0 || ::fsync(directory.number()) != 0 ? errno : 0;
 }
 
 }  // namespace chordfs::csi

@@ -20,7 +20,7 @@ class MountProcess {
   MountProcess(std::vector<std::string> command, const std::string& keys, const MountDescriptors& descriptors);
 
   /// Call forward_log() and take_descriptors() when one of these is readable.
-  std::array<int, 2> watched() const { return {log_.get(), socket_.get()}; }
+  std::array<int, 2> watched() const { return {log_.number(), socket_.number()}; }
   void forward_log();
   /// Returns them once, when a new mount has begun to serve.
   MountDescriptors take_descriptors();
@@ -37,7 +37,7 @@ class MountProcess {
 
  private:
   pid_t keeper_ = 0, flusher_ = 0;
-  cli::Descriptor log_, socket_;
+  Descriptor log_, socket_;
   std::string last_line_;
 };
 

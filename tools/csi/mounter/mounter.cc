@@ -21,13 +21,13 @@ constexpr std::chrono::seconds kLastFlushTimeout{10};
 
 class Mounter {
  public:
-  Mounter(const StateDirectory& directory, cli::Descriptor listener)
+  Mounter(const StateDirectory& directory, Descriptor listener)
       : directory_(directory), listener_(std::move(listener)) {
     sigset_t signals;
     sigemptyset(&signals);
     for (const int signal : {SIGTERM, SIGINT, SIGCHLD, SIGALRM}) sigaddset(&signals, signal);
     sigprocmask(SIG_BLOCK, &signals, nullptr);
-    signals_ = cli::Descriptor(::signalfd(-1, &signals, SFD_CLOEXEC));
+    signals_ = Descriptor(::signalfd(-1, &signals, SFD_CLOEXEC));
   }
 
   Result<void> run() {
@@ -54,8 +54,8 @@ class Mounter {
   void handle_event() {
     std::vector<pollfd> watched;
     const auto watch = [&](int descriptor) { watched.push_back({.fd = descriptor, .events = POLLIN}); };
-    watch(signals_.get());
-    watch(node_.is_open() ? node_.socket() : listener_.get());
+    watch(signals_.number());
+    watch(node_.is_open() ? node_.socket() : listener_.number());
     for (const auto& [name, mount] : mounts_) std::ranges::for_each(mount.process.watched(), watch);
     ::poll(watched.data(), watched.size(), -1);
 
@@ -122,7 +122,7 @@ class Mounter {
 
   void handle_signal() {
     signalfd_siginfo signal{};
-    if (::read(signals_.get(), &signal, sizeof signal) <= 0) return;
+    if (::read(signals_.number(), &signal, sizeof signal) <= 0) return;
     if (signal.ssi_signo == SIGCHLD) {
       reap();
     } else if (signal.ssi_signo == SIGALRM && stopping_for_) {
@@ -187,7 +187,7 @@ class Mounter {
   }
 
   const StateDirectory& directory_;
-  cli::Descriptor listener_, signals_;
+  Descriptor listener_, signals_;
   Channel node_;
   std::map<std::string, Mount> mounts_;
   std::optional<std::chrono::seconds> stopping_for_;

@@ -35,8 +35,8 @@ std::string version_of(const files::path& program, const files::path& libraries)
 /// Otherwise a power cut could leave empty programs under a valid name.
 Result<void> sync_tree(const files::path& top) {
   for (const auto& entry : files::recursive_directory_iterator(top)) {
-    const cli::Descriptor file(::open(entry.path().c_str(), O_RDONLY | O_CLOEXEC));
-    if (::fsync(file.get()) != 0) return cli::os_error(entry.path(), errno);
+    const Descriptor file(::open(entry.path().c_str(), O_RDONLY | O_CLOEXEC));
+    if (::fsync(file.number()) != 0) return cli::os_error(entry.path(), errno);
   }
   return {};
 }
@@ -48,11 +48,11 @@ Result<StateDirectory> StateDirectory::open(const files::path& path, const std::
   // The mounts show the whole ring, and are not for the host's users.
   if (::chmod((path / "mounts").c_str(), S_IRWXU) != 0) return cli::os_error(path / "mounts", errno);
   const auto lock_path = path / (role + ".lock");
-  cli::Descriptor lock(::open(lock_path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR));
-  if (lock.get() < 0) return cli::os_error(lock_path, errno);
-  if (::lockf(lock.get(), F_TLOCK, 0) != 0) {
+  Descriptor lock(::open(lock_path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR));
+  if (lock.number() < 0) return cli::os_error(lock_path, errno);
+  if (::lockf(lock.number(), F_TLOCK, 0) != 0) {
     spdlog::info("waiting for the other {} of {} to end", role, path.string());
-    if (::lockf(lock.get(), F_LOCK, 0) != 0) return cli::os_error(lock_path, errno);
+    if (::lockf(lock.number(), F_LOCK, 0) != 0) return cli::os_error(lock_path, errno);
   }
   return StateDirectory(files::canonical(path), std::move(lock));
 }

@@ -32,10 +32,10 @@ class StateDirectory {
   std::string runnable_mount_program() const;
 
  private:
-  StateDirectory(std::filesystem::path path, cli::Descriptor lock) : path_(std::move(path)), lock_(std::move(lock)) {}
+  StateDirectory(std::filesystem::path path, Descriptor lock) : path_(std::move(path)), lock_(std::move(lock)) {}
 
   std::filesystem::path path_;
-  cli::Descriptor lock_;
+  Descriptor lock_;
 };
 
 }  // namespace chordfs::csi
