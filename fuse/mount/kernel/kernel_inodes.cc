@@ -55,11 +55,14 @@ awaitable<void> KernelInodes::stop() {
 
 // ---- What the kernel refers to ----
 
-void KernelInodes::looked_up(Ino ino, Ino dir, std::string_view name, std::uint64_t directory_generation) {
+void KernelInodes::looked_up(Ino ino, Ino dir, std::string_view name, std::uint64_t directory_generation,
+                             std::uint64_t size) {
   // The root never loses its name, so it is never an orphan.
   if (ino == kRootIno) return;
   const auto arc = client_.arc_of_ino(ino);
-  if (auto& inode = inodes_[ino]; ++inode.references == 1) {
+  auto& inode = inodes_[ino];
+  inode.size_max = std::max(inode.size_max, size);
+  if (++inode.references == 1) {
     ++in_arc_[arc];
     inode.is_inherited = inherited_arcs_.contains(arc);
   }
@@ -77,10 +80,8 @@ void KernelInodes::listed(Ino dir, std::string_view page) {
   while (page.size() >= FUSE_NAME_OFFSET_DIRENTPLUS) {
     std::memcpy(&entry, page.data(), FUSE_NAME_OFFSET_DIRENTPLUS);
     const auto name = page.substr(FUSE_NAME_OFFSET_DIRENTPLUS, entry.dirent.namelen);
-    if (const auto& out = entry.entry_out; out.nodeid != 0) {
-      looked_up(out.nodeid, dir, name, S_ISDIR(out.attr.mode) ? out.generation : 0);
-      note_size(out.nodeid, out.attr.size);
-    }
+    if (const auto& out = entry.entry_out; out.nodeid != 0)
+      looked_up(out.nodeid, dir, name, S_ISDIR(out.attr.mode) ? out.generation : 0, out.attr.size);
     page.remove_prefix(std::min<std::size_t>(page.size(), FUSE_DIRENTPLUS_SIZE(&entry)));
   }
 }
@@ -108,6 +109,11 @@ void KernelInodes::forgotten(Ino ino, std::uint64_t references) {
 void KernelInodes::note_size(Ino ino, std::uint64_t size) {
   if (const auto found = inodes_.find(ino); found != inodes_.end())
     found->second.size_max = std::max(found->second.size_max, size);
+}
+
+std::uint64_t KernelInodes::size_max(Ino ino) const {
+  const auto found = inodes_.find(ino);
+  return found != inodes_.end() ? found->second.size_max : UINT64_MAX;
 }
 
 void KernelInodes::set_size_max(Ino ino, std::uint64_t size) {

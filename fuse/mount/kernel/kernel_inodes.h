@@ -66,7 +66,8 @@ class KernelInodes {
   awaitable<void> stop();
 
   /// An answer has told the kernel of this inode, under this name in `dir`. `dir` 0: without a name.
-  void looked_up(Ino ino, Ino dir, std::string_view name, std::uint64_t directory_generation = 0);
+  void looked_up(Ino ino, Ino dir, std::string_view name, std::uint64_t directory_generation = 0,
+                 std::uint64_t size = 0);
   /// Returns 0 unless the kernel refers to the inode as a directory.
   std::uint64_t directory_generation(Ino ino) const { return directories_.contains(ino) ? directories_.at(ino) : 0; }
   /// The same for each entry in a page of a listing with attributes, in the format that the kernel gets.
@@ -78,7 +79,7 @@ class KernelInodes {
   /// The kernel's size is known to be no larger than this.
   void set_size_max(Ino ino, std::uint64_t size);
   /// The kernel's size is at most this, unless an earlier worker gave it a larger one.
-  std::uint64_t size_max(Ino ino) const { return refers_to(ino) ? inodes_.at(ino).size_max : UINT64_MAX; }
+  std::uint64_t size_max(Ino ino) const;
   bool may_have_inherited_size(Ino ino) const { return !refers_to(ino) || inodes_.at(ino).is_inherited; }
   /// A program of this machine renamed it through this mount: the kernel already knows the inode under its new name.
   void renamed(const KnownName& from, const KnownName& to);

@@ -103,8 +103,8 @@ bool Request::created(const wire::Attr& attr, const fuse_file_info& info) {
 
 void Request::note_entry(const fuse_entry_param& entry) {
   if (!inodes_) return;
-  inodes_->looked_up(entry.ino, dir_, entry_, S_ISDIR(entry.attr.st_mode) ? entry.generation : 0);
-  inodes_->note_size(entry.ino, static_cast<std::uint64_t>(entry.attr.st_size));
+  inodes_->looked_up(entry.ino, dir_, entry_, S_ISDIR(entry.attr.st_mode) ? entry.generation : 0,
+                     static_cast<std::uint64_t>(entry.attr.st_size));
 }
 
 void Request::data(std::string_view bytes) {

@@ -33,12 +33,13 @@ bool is_own_thread(pid_t thread) {
 
 void KernelSizes::start(std::string device) {
   device_ = std::move(device);
+  is_running_ = true;
   may_open_by_handle_ = may_open_by_handle();
 }
 
 awaitable<void> KernelSizes::stop() {
   // The tasks are not cancelled, because their threads refer to them.
-  device_.clear();
+  is_running_ = false;
   co_await tasks_.join();
 }
 
@@ -116,11 +117,15 @@ awaitable<Result<void>> KernelSizes::lower_for_reply(const wire::Attr& attr, pid
   co_return Result<void>();
 }
 
+awaitable<void> KernelSizes::lower_for_entry(const wire::Attr& attr, pid_t thread) {
+  std::ignore = co_await lower_for_reply(attr, thread, false);
+}
+
 awaitable<bool> KernelSizes::wait_until_lowered(Ino ino, pid_t thread, Patience patience) {
   // Another caller's attempt may fail where this thread's descriptor leads to the file.
   bool has_tried = false;
   for (Duration waited{}; may_be_too_large(ino);) {
-    if (!has_tried && !device_.empty() && lowering_.try_emplace(ino).second) {
+    if (!has_tried && is_running_ && lowering_.try_emplace(ino).second) {
       has_tried = true;
       tasks_.spawn("lower the kernel's size of a file", lower(ino, thread));
     }
@@ -142,7 +147,7 @@ Result<void> KernelSizes::check_short_read(Ino ino) {
 
 Result<void> KernelSizes::refuse_lock_holder(Ino ino) {
   const auto file = files_.open_state(ino);
-  if (!file || !file->has_locks) return {};
+  if (is_all_direct_ || !file || !file->has_locks) return {};
   if (!std::exchange(has_warned_, true))
     spdlog::warn(
         "reading the end of inode {:x} under a lock fails: another host may have truncated it, and this process could "
@@ -170,7 +175,7 @@ awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
   std::optional<FileHandle> handle;
   if (may_open_by_handle_)
     if (const auto attr = co_await files_.get_attributes(ino)) handle = FileHandle{ino, generation_of(*attr)};
-  for (int attempt = 0; attempt < kFetchAttempts && !device_.empty() && may_be_too_large(ino); ++attempt) {
+  for (int attempt = 0; attempt < kFetchAttempts && is_running_ && may_be_too_large(ino); ++attempt) {
     // A raise in flight may have the size from before the truncation.
     co_await invalidator_.wait_for_raise(ino);
     const auto file = files_.open_state(ino).value_or(FileSystem::OpenState());

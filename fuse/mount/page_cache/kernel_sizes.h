@@ -33,8 +33,13 @@ namespace chordfs::mount {
 
 class KernelSizes {
  public:
-  KernelSizes(FileSystem& files, Invalidator& invalidator, KernelInodes& inodes, DirectReads& direct_reads)
-      : files_(files), invalidator_(invalidator), inodes_(inodes), direct_reads_(direct_reads) {}
+  KernelSizes(FileSystem& files, Invalidator& invalidator, KernelInodes& inodes, DirectReads& direct_reads,
+              bool is_all_direct)
+      : files_(files),
+        invalidator_(invalidator),
+        inodes_(inodes),
+        direct_reads_(direct_reads),
+        is_all_direct_(is_all_direct) {}
 
   /// `device` is the mount's "MAJOR:MINOR".
   void start(std::string device);
@@ -50,6 +55,8 @@ class KernelSizes {
   /// Lowers the size of a file that is open for writing, before a reply with its attributes would. If that fails, it
   /// has the kernel ignore the reply where it can, and else fails for a file with locks.
   awaitable<Result<void>> lower_for_reply(const wire::Attr& attr, pid_t thread, bool names_handle);
+  /// Does the same before a reply that names the file. link(2) needs none, because it holds the inode's lock.
+  awaitable<void> lower_for_entry(const wire::Attr& attr, pid_t thread);
   /// Call this after lower_for_read() has failed. It fails if the kernel could show a lock holder the padding.
   Result<void> check_short_read(Ino ino);
   /// After it has lowered the size for a read, the kernel truncates its page cache, and would also zero the bytes of a
@@ -88,7 +95,7 @@ class KernelSizes {
   };
   static Summary summary_of(const wire::Attr& attr) { return {attr.size(), {attr.mode(), attr.uid(), attr.gid()}}; }
 
-  /// Fails if the file has locks.
+  /// Fails if the file has locks, and its reads go through the page cache.
   Result<void> refuse_lock_holder(Ino ino);
   bool has_same_permissions(const wire::Attr& attr);
   bool is_truncating(Ino ino) const { return lowering_.contains(ino) && lowering_.at(ino).is_truncating; }
@@ -103,9 +110,10 @@ class KernelSizes {
   Invalidator& invalidator_;
   KernelInodes& inodes_;
   DirectReads& direct_reads_;
+  const bool is_all_direct_;
   Runtime& runtime_ = files_.client().runtime();
   std::string device_;
-  bool may_open_by_handle_ = false, has_warned_ = false;
+  bool is_running_ = false, may_open_by_handle_ = false, has_warned_ = false;
   InodeAliases aliases_{runtime_};
   Semaphore probes_{kProbesMax};
   Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.

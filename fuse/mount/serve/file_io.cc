@@ -29,9 +29,10 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
     return bytes && bytes->size() < size && to == Destination::page_cache && sizes_.may_be_too_large(ino);
   };
   for (int lowerings = 0; lowerings < kLoweringsMax && may_be_padded(); ++lowerings) {
-    if (!co_await sizes_.lower_for_read(ino, request.process())) lowerings = kLoweringsMax;
+    const bool is_lowered = co_await sizes_.lower_for_read(ino, request.process());
     // A recall during the wait has left these pages out.
     bytes = co_await files_.read(info.fh, offset, size);
+    if (!is_lowered) break;
   }
   for (int attempt = 1; bytes && locked.is_old(); ++attempt) {
     if (attempt == kReadAttempts) invalidator_.drop_pages_later(ino);
@@ -40,8 +41,7 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
   }
   if (!bytes) co_return request.fail(bytes.error());
   if (may_be_padded()) {
-    if (const auto safe = is_all_direct_ ? Result<void>() : sizes_.check_short_read(ino); !safe)
-      co_return request.fail(safe.error());
+    if (const auto safe = sizes_.check_short_read(ino); !safe) co_return request.fail(safe.error());
     // Failed read-ahead lets a write get at its pages, and does not cross the read of the real end.
     if (!co_await locked.prepare_short_reply()) co_return request.finish(EAGAIN);
   }

@@ -65,7 +65,7 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   if (!attr) co_return fail_lookup(request, {dir, name}, attr.error());
   // A directory that was moved out of the subtree must not lead to the ring's root, whose number is the top's node ID.
   if (attr->ino() == kRootIno && subtree_.top() != kRootIno) co_return request.finish(ESTALE);
-  if (sizes_.may_be_too_large(attr->ino())) std::ignore = co_await sizes_.lower_for_reply(*attr, thread, false);
+  if (sizes_.may_be_too_large(attr->ino())) co_await sizes_.lower_for_entry(*attr, thread);
   if (request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
     const auto answer = co_await moved_names_.check(*attr, {dir, name}, thread);
     if (answer == MovedNames::Answer::absent) co_return request.finish(ENOENT);
@@ -90,8 +90,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
   // fstat(2) names no handle, and shows the reply's size also if the kernel ignores it.
   if (attr && attr->type() == wire::FILE_REGULAR) {
     if (sizes_.may_be_too_large(ino))
-      if (const auto safe = co_await sizes_.lower_for_reply(*attr, request.process(), handle != 0);
-          !safe && !is_all_direct_)
+      if (const auto safe = co_await sizes_.lower_for_reply(*attr, request.process(), handle != 0); !safe)
         co_return request.fail(safe.error());
     const bool may_raise = handle != 0 || sizes_.has_only_grown(*attr);
     if (handle == 0) sizes_.note_reply(*attr);
@@ -121,7 +120,7 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
   if (set.size) co_await invalidator_.wait_for_raise(ino);
   // The kernel never ignores this reply.
   if (attr && set.size) inodes_.set_size_max(ino, attr->size());
-  if (attr) inodes_.note_size(ino, attr->size());
+  if (attr && !set.size) inodes_.note_size(ino, attr->size());
   request.attributes(attr);
 }
 
@@ -250,14 +249,17 @@ awaitable<Result<std::optional<Opened>>> Operations::open_existing(const Request
   if (!(is_certain && permits(std::bind_front(&Request::in_group, &request))) &&
       !overrides_permissions(request.rights()))
     co_return std::optional<Opened>();
+  const bool has_other_writer = files_.is_writable(attr.ino());
   CO_TRY(auto opened, co_await open_file(attr.ino(), flags, request.number()));
-  if ((flags & O_TRUNC) == 0) co_return std::optional(std::move(opened));
-  direct_reads_.truncated(attr.ino());
-  auto emptied = co_await files_.set_attributes(attr.ino(), {.size = 0, .mtime_now = true, .goes_on = true});
-  co_await invalidator_.wait_for_raise(attr.ino());
-  if (!emptied) co_await files_.release(opened.handle);
-  CO_TRY(opened.attr, std::move(emptied));
-  opened.unchanged = false;
+  if (flags & O_TRUNC) {
+    direct_reads_.truncated(attr.ino());
+    auto emptied = co_await files_.set_attributes(attr.ino(), {.size = 0, .mtime_now = true, .goes_on = true});
+    co_await invalidator_.wait_for_raise(attr.ino());
+    if (!emptied) co_await files_.release(opened.handle);
+    CO_TRY(opened.attr, std::move(emptied));
+    opened.unchanged = false;
+  }
+  if (has_other_writer) co_await sizes_.lower_for_entry(opened.attr, request.process());
   co_return std::optional(std::move(opened));
 }
 

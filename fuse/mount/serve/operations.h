@@ -47,7 +47,7 @@ class Operations {
         moved_names_(moved_names),
         is_all_direct_(caching.direct_io),
         twins_(memos, caching.cache_bytes / kCachePerTwinByte),
-        sizes_(files, invalidator, inodes, direct_reads_),
+        sizes_(files, invalidator, inodes, direct_reads_, caching.direct_io),
         memos_(memos),
         subtree_(subtree) {}
   Operations(const Operations&) = delete;
