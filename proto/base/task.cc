@@ -1,5 +1,6 @@
 #include "proto/base/task.h"
 
+#include <algorithm>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/co_spawn.hpp>
 
@@ -137,37 +138,32 @@ awaitable<void> TaskGroup::wait_until_empty() {
   while (!tasks_.empty()) co_await ended_.wait();
 }
 
-awaitable<Semaphore::Hold> Semaphore::acquire() {
-  if (free_ > 0) {
-    --free_;
-    co_return Hold(this);
+awaitable<Semaphore::Hold> Semaphore::acquire(std::size_t count) {
+  count = std::min(count, std::max<std::size_t>(places_, 1));
+  if (free_ >= count && waiting_.empty()) {
+    free_ -= count;
+    co_return Hold(this, count);
   }
-  const auto at = waiting_.emplace(waiting_.end());
-  const auto given = *at;
+  const auto at = waiting_.insert(waiting_.end(), {count, {}});
+  const auto given = at->granted;
   bool taken = false;
   const AtEnd leave([&] {
     if (taken) return;
-    // This coroutine was cancelled while it waited. If it has been given a place all the same, the next in the queue
-    // gets it.
-    if (given.ready())
-      release();
-    else
-      waiting_.erase(at);
+    // This coroutine was cancelled while it waited. It may have got its places all the same, or held up smaller ones.
+    if (!given.ready()) waiting_.erase(at);
+    release(given.ready() ? count : 0);
   });
   co_await given.wait();
   taken = true;
-  co_return Hold(this);
+  co_return Hold(this, count);
 }
 
-void Semaphore::release() {
-  if (waiting_.empty()) {
-    ++free_;
-    return;
+void Semaphore::release(std::size_t count) {
+  // Waiters get their places here. Otherwise a coroutine that asks later could take them first.
+  for (free_ += count; !waiting_.empty() && waiting_.front().count <= free_; waiting_.pop_front()) {
+    free_ -= waiting_.front().count;
+    waiting_.front().granted.set({});
   }
-  // The first in the queue gets the place directly. If it were freed, a coroutine that asks later could take it first.
-  auto next = waiting_.front();
-  waiting_.pop_front();
-  next.set({});
 }
 
 }  // namespace chordfs

@@ -157,33 +157,40 @@ class TaskGroup {
   Signal ended_;
 };
 
-/// At most `places` holders at once; the others wait in order of arrival.
+/// Holders take at most `places` together; the others wait in order of arrival.
 class Semaphore {
  public:
-  explicit Semaphore(std::size_t places) : free_(places) {}
+  explicit Semaphore(std::size_t places) : places_(places), free_(places) {}
   class Hold {
    public:
     Hold() = default;
-    explicit Hold(Semaphore* s) : semaphore_(s) {}
-    Hold(Hold&& other) noexcept : semaphore_(std::exchange(other.semaphore_, nullptr)) {}
+    Hold(Semaphore* s, std::size_t count) : semaphore_(s), count_(count) {}
+    Hold(Hold&& other) noexcept : semaphore_(std::exchange(other.semaphore_, nullptr)), count_(other.count_) {}
     Hold& operator=(Hold&& other) noexcept {
       std::swap(semaphore_, other.semaphore_);
+      std::swap(count_, other.count_);
       return *this;
     }
     ~Hold() {
-      if (semaphore_) semaphore_->release();
+      if (semaphore_) semaphore_->release(count_);
     }
 
    private:
     Semaphore* semaphore_ = nullptr;
+    std::size_t count_ = 0;
   };
-  awaitable<Hold> acquire();
-  bool is_free() const { return free_ > 0; }
+  /// A count above the number of places takes all of them.
+  awaitable<Hold> acquire(std::size_t count = 1);
+  bool is_free() const { return free_ > 0 && waiting_.empty(); }
 
  private:
-  void release();
-  std::size_t free_;
-  std::list<OneShot<Nothing>> waiting_;  ///< In order of arrival; none while a place is free.
+  struct Waiter {
+    std::size_t count = 0;
+    OneShot<Nothing> granted;
+  };
+  void release(std::size_t count);
+  std::size_t places_, free_;
+  std::list<Waiter> waiting_;  ///< In order of arrival. The first one needs more than is free.
 };
 
 }  // namespace chordfs
