@@ -252,8 +252,13 @@ bool Journal::is_full(ArcNumber arc) const {
 }
 
 awaitable<Result<void>> Journal::wait_for_room(ArcNumber arc) {
-  if (!is_full(arc)) co_return Result<void>();
-  co_return co_await wait_until({arc}, [this, arc] { return !is_full(arc); });
+  if (!is_full(arc) && scheduler_.try_admit(arc)) co_return Result<void>();
+  const auto queued = scheduler_.enqueue(arc);
+  while (!scheduler_.has_turn(arc) || is_full(arc)) {
+    co_await scheduler_.wait_for_turn(arc);
+    CO_TRY_VOID(co_await wait_until({arc}, [this, arc] { return !is_full(arc); }));
+  }
+  co_return Result<void>();
 }
 
 awaitable<Result<void>> Journal::flush(ArcSet needed) {

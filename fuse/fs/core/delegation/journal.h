@@ -13,6 +13,7 @@
 // Owner: Core. Thread: the Runtime's.
 // Errors: unavailable, if an arc that the caller needs is stalled at the timeout; its changes are still sent once it
 // has a majority. Limits: programs wait while the Backlog is full, or the oldest change is older than kJournalAgeMax.
+// The ArcScheduler then decides who goes on.
 
 #include <deque>
 #include <functional>
@@ -24,6 +25,7 @@
 #include <vector>
 
 #include "fuse/fs/cache/partitions.h"
+#include "fuse/fs/core/delegation/arc_scheduler.h"
 #include "fuse/fs/core/delegation/backlog.h"
 #include "fuse/fs/core/delegation/pending_blocks.h"
 #include "fuse/fs/core/writeback_errors.h"
@@ -144,6 +146,7 @@ class Journal {
                                      std::optional<Duration> poll = {});
   bool is_flushed(const ArcSet& needed, Position position) const;
   bool is_full(ArcNumber arc) const;
+  bool is_stalled(ArcNumber arc) const { return queues_.contains(arc) && queues_.at(arc).stalled; }
   void write_memo(Change& change);
   void note(const wire::Part& change);
   void check_invariants(ArcNumber arc) const;
@@ -175,6 +178,7 @@ class Journal {
   Partitions partitions_{client_};  ///< Of the directories that were split before a replay.
   std::map<ArcNumber, Queue> queues_;
   Backlog backlog_;  ///< It leaves out stalled arcs.
+  ArcScheduler scheduler_{client_.runtime(), [this](ArcNumber arc) { return is_stalled(arc); }};
   Position end_ = 0, inherited_end_ = 0;
   std::unordered_map<Ino, Position> about_;  ///< Each inode has the position of its last change here.
   Position about_from_ = 0;                  ///< Inodes that are missing there have this one.

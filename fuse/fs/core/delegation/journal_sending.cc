@@ -22,10 +22,6 @@ namespace {
 constexpr Duration kResendAfter = 100ms;
 /// A directory may be split again while a change follows it.
 constexpr int kSplitsFollowedMax = 16;
-/// A change goes out immediately unless a batch has left within kBatchEvery. Otherwise it waits for that time to pass,
-/// or for programs to pause for kIdleAfter: a log entry for every round trip would double the CPU time of `tar -x`.
-/// The other half of kJournalAgeMax is left for the commit.
-constexpr Duration kBatchEvery = kJournalAgeMax / 2, kIdleAfter = 2ms;
 
 Error lost_in_power_cut(ArcNumber arc) {
   return {Errc::io_error,
@@ -124,7 +120,7 @@ awaitable<void> Journal::let_batch_fill(ArcNumber arc) {
   };
   // A change of another arc ends the batch, so waiting would add nothing to it.
   while (waiting_ == 0 && barrier_for(arc) > end_ && !is_batch_full()) {
-    const auto until = std::min(last_batch_at_ + kBatchEvery, queues_.at(arc).changes.back().since + kIdleAfter);
+    const auto until = std::min(last_batch_at_ + kBatchEvery, queues_.at(arc).changes.back().since + kJournalIdleAfter);
     if (runtime.now() >= until) break;
     co_await awaited_.wait_for(runtime, until - runtime.now());
   }

@@ -1,0 +1,95 @@
+#include "fuse/fs/core/delegation/arc_scheduler.h"
+
+#include <algorithm>
+
+#include "fuse/fs/core/delegation/backlog.h"
+#include "proto/base/reached.h"
+
+namespace chordfs::fs {
+namespace {
+
+/// Slices shrink so that all waiting arcs get a turn within this time.
+constexpr Duration kRoundTime = 400ms, kSliceMin = 4ms;
+
+}  // namespace
+
+ArcScheduler::~ArcScheduler() {
+  if (timer_) runtime_.cancel(*timer_);
+}
+
+bool ArcScheduler::try_admit(ArcNumber arc) {
+  if (!has_turn(arc)) {
+    const auto flow = flows_.find(arc);
+    return flow == flows_.end() || (flow->second.callers == 0 && flow->second.virtual_time <= virtual_time_);
+  }
+  note_admitted(arc);
+  return true;
+}
+
+awaitable<void> ArcScheduler::wait_for_turn(ArcNumber arc) {
+  const auto waiting = waits_for(runtime_, co_await asio::this_coro::cancellation_state,
+                                 [] { return "the journal, which takes changes of other directories first"; });
+  while (!has_turn(arc)) co_await turn_changed_.wait();
+}
+
+void ArcScheduler::add_caller(ArcNumber arc) {
+  auto& flow = flows_[arc];
+  ++flow.callers;
+  flow.virtual_time = std::max(flow.virtual_time, virtual_time_);
+  if (turn_) return;
+  turn_ = Turn{arc};
+  check_later();
+}
+
+void ArcScheduler::remove_caller(ArcNumber arc) {
+  --flows_.at(arc).callers;
+  note_admitted(arc);
+}
+
+void ArcScheduler::note_admitted(ArcNumber arc) {
+  if (!turn_ || turn_->arc != arc) return;
+  turn_->last_admitted = runtime_.now();
+  turn_->first_admitted = turn_->first_admitted.value_or(turn_->last_admitted);
+}
+
+void ArcScheduler::check_later() {
+  timer_ = runtime_.schedule(runtime_.now() + kJournalIdleAfter, [this] {
+    timer_.reset();
+    check_turn();
+    if (turn_) check_later();
+  });
+}
+
+void ArcScheduler::check_turn() {
+  if (!turn_) return;
+  const auto turn = *turn_;
+  const auto now = runtime_.now();
+  const bool is_stalled = is_stalled_(turn.arc);
+  if (!turn.first_admitted && !is_stalled) return;
+  auto next = flows_.end();
+  int waiting = 0;
+  for (auto flow = flows_.begin(); flow != flows_.end(); ++flow) {
+    if (flow->first == turn.arc || flow->second.callers == 0 || is_stalled_(flow->first)) continue;
+    ++waiting;
+    if (next == flows_.end() || flow->second.virtual_time < next->second.virtual_time) next = flow;
+  }
+  auto& current = flows_.at(turn.arc);
+  const bool is_idle = is_stalled || (current.callers == 0 && now >= turn.last_admitted + kJournalIdleAfter);
+  // The one that waits may be the same program, which has gone on to another arc.
+  if (waiting == 0 || (waiting == 1 && is_idle)) return end_contention();
+  const auto began = turn.first_admitted.value_or(now);
+  if (!is_idle && now < began + std::clamp(kRoundTime / waiting, kSliceMin, kBatchEvery)) return;
+  REACHED("arcs take turns at the journal");
+  current.virtual_time += std::max(turn.last_admitted, began) - began + kJournalIdleAfter;
+  virtual_time_ = std::max(virtual_time_, next->second.virtual_time);
+  turn_ = Turn{next->first};
+  turn_changed_.notify_all();
+}
+
+void ArcScheduler::end_contention() {
+  turn_.reset();
+  std::erase_if(flows_, [](const auto& flow) { return flow.second.callers == 0; });
+  turn_changed_.notify_all();
+}
+
+}  // namespace chordfs::fs
