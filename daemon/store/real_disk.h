@@ -2,7 +2,7 @@
 // RealDisk: a Disk over RocksDB and plain files in one data directory. Formats: FORMAT.md.
 //
 // Owner: the node; the Runtime outlives it. Thread: the Runtime's. It keeps threads of its own: one that commits, one
-// that runs the plans of update(), a few that read and a few that write files; they hand results back by posting to the
+// that runs the plans of update(), some that read and some that write files; they hand results back by posting to the
 // Runtime's executor. Destruction waits for what a thread is in the middle of; operations not begun end in `cancelled`.
 // A group commit is everything that was queued while the last one was written; if any of it wants a sync, all of it
 // gets it. Plans and commits may overtake one another unless the caller waits in between.
@@ -28,8 +28,8 @@ struct RealDiskOptions {
   std::size_t memtable_bytes = MemoryBudget().memtable();
   std::size_t table_bytes = 64U << 20;        ///< Records are merged into table files of this size.
   std::chrono::milliseconds retry_for = 10s;  ///< An error of the database's files is transient until it lasts so long.
-  int read_threads = disk_threads(2);
-  int file_threads = disk_threads(4);
+  int read_threads = kReadThreadsMax;
+  int file_threads = kWriteThreadsMax;
 };
 
 /// Those that suit the budget; but CHORDFS_TABLE_BYTES in the environment sets the size of tables, and memtables to 16

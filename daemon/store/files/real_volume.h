@@ -38,7 +38,7 @@ class RealVolume final : public ExtraVolume {
   const std::filesystem::path directory_;
   FileDirectory files_;
   std::atomic<std::uint64_t> pool_ = 0, marker_inode_ = 0;
-  WorkerPool readers_{disk_threads(2)}, writers_{disk_threads(4)};
+  WorkerPool readers_{kReadThreadsMax}, writers_{kWriteThreadsMax};
 };
 
 }  // namespace chordfs

@@ -1,22 +1,29 @@
 #include "daemon/store/files/worker_pool.h"
 
 #include <algorithm>
+#include <system_error>
 
 namespace chordfs {
 
-int disk_threads(int least) {
-  constexpr int kThreadsMax = 8;
-  return std::clamp(static_cast<int>(std::thread::hardware_concurrency() / 2), least, kThreadsMax);
+WorkerPool::WorkerPool(int threads_max) : threads_max_(static_cast<std::size_t>(threads_max)) {
+  threads_.emplace_back([this] { work(); });
 }
 
-WorkerPool::WorkerPool(int threads) {
-  for (int i = 0; i < threads; ++i) threads_.emplace_back([this] { work(); });
+void WorkerPool::grow() {
+  if (stopping_ || jobs_.size() <= idle_ || threads_.size() >= threads_max_) return;
+  try {
+    threads_.emplace_back([this] { work(); });
+  } catch (const std::system_error&) {
+    // The process has reached its limit of tasks.
+    threads_max_ = threads_.size();
+  }
 }
 
 void WorkerPool::add(Job job) {
   {
     std::lock_guard lock(mutex_);
     jobs_.push_back(std::move(job));
+    grow();
   }
   changed_.notify_one();
 }
@@ -39,7 +46,9 @@ std::deque<WorkerPool::Job>::iterator WorkerPool::next() {
 void WorkerPool::work() {
   std::unique_lock lock(mutex_);
   while (true) {
+    ++idle_;
     changed_.wait(lock, [this] { return stopping_ || next() != jobs_.end(); });
+    --idle_;
     if (stopping_) return;
     auto at = next();
     auto job = std::move(*at);

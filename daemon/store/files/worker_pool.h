@@ -1,6 +1,6 @@
 #pragma once
-// WorkerPool: a few threads for calls that block. Jobs with the same key run one after the other in order of add().
-// Owner: RealDisk. Thread: stop() from the owner's thread, add() from any until then.
+// WorkerPool: threads for calls that block, which start when jobs have to wait. Jobs with the same key run one after
+// the other in order of add(). Owner: RealDisk. Thread: stop() from the owner's thread, add() from any until then.
 // Limits: none on the queue; the callers of Disk limit how much is under way.
 
 #include <condition_variable>
@@ -14,8 +14,8 @@
 
 namespace chordfs {
 
-/// Returns the size of a pool for one disk, which grows with the machine's processors.
-int disk_threads(int least);
+/// A disk gets a deep queue of reads, and a filesystem commits the syncs that wait together with one flush.
+inline constexpr int kReadThreadsMax = 32, kWriteThreadsMax = 32;
 
 class WorkerPool {
  public:
@@ -25,7 +25,7 @@ class WorkerPool {
     std::move_only_function<void()> cancel;  ///< Instead, on the owner's thread, if the pool stops first.
   };
 
-  explicit WorkerPool(int threads);
+  explicit WorkerPool(int threads_max);
   ~WorkerPool() { stop(); }
   WorkerPool(const WorkerPool&) = delete;
 
@@ -35,6 +35,8 @@ class WorkerPool {
 
  private:
   void work();
+  /// Call this with the mutex.
+  void grow();
   /// The first job that may run now; end() if there is none.
   std::deque<Job>::iterator next();
 
@@ -43,6 +45,7 @@ class WorkerPool {
   std::deque<Job> jobs_;
   std::set<std::string> running_;  ///< Keys.
   bool stopping_ = false;
+  std::size_t threads_max_, idle_ = 0;
   std::vector<std::thread> threads_;
 };
 
