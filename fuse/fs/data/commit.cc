@@ -147,9 +147,8 @@ awaitable<Result<WriteBehind::Progress>> WriteBehind::commit_extents(std::shared
   auto all = copy.pieces;
   all.insert(all.end(), pieces.begin(), pieces.end());
   std::shared_ptr<PendingBlocks> pending;
-  const bool is_logged =
-      goal.after == After::goes_on && alone && copy.pieces.empty() && is_small_overwrite(*inode, all);
-  REACHED_IF(is_logged && !may_be_loose(all), "overwrite is logged as several loose extents");
+  const bool is_logged = goal.after == After::goes_on && alone && copy.pieces.empty() && is_small_write(*inode, all);
+  REACHED_IF(is_logged && !may_be_loose(all), "write is logged as several loose extents");
   if (!is_logged && !may_be_loose(all)) {
     if (goal.after == After::done && copy.pieces.empty()) pending = store_behind(inode, uploads_of(all));
     if (!pending) CO_TRY_VOID(co_await stored(inode, uploads_of(all), goal.since));

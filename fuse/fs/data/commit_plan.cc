@@ -13,8 +13,8 @@ namespace chordfs::fs {
 namespace {
 /// The simulator may lower the limit for commits further than that for extents.
 TUNABLE(std::size_t, kLooseCommitBytesMax, kBlockBytesMax, 128);
-/// An overwrite of up to this size goes into the log, which takes one sync instead of the three of a block and its own.
-constexpr std::size_t kLoggedOverwriteBytesMax = 64U << 10;
+/// A write of up to this size goes into the log, which takes one sync instead of the three of a block and its own.
+constexpr std::size_t kLoggedWriteBytesMax = 64U << 10;
 
 void add_extent(wire::Commit& commit, const Unsent::Piece& piece) {
   if (piece.upload->block.empty()) return add_loose_extents(commit, piece.offset, piece.bytes().view());
@@ -73,16 +73,16 @@ bool may_be_loose(const Pieces& pieces) {
   return true;
 }
 
-bool is_small_overwrite(const InodeState& inode, const Pieces& pieces) {
+bool is_small_write(const InodeState& inode, const Pieces& pieces) {
   std::size_t bytes = 0, cost = 0;
   for (const auto& piece : pieces) {
     bytes += piece.length;
     cost += kLooseExtentCost;
-    if (!piece.upload->block.empty() || piece.end() > inode.attr.size()) return false;
+    if (!piece.upload->block.empty()) return false;
   }
   // Loose extents of a smaller file would never be packed.
   return inode.attr.allocated() > kLooseMax && fits_commit(cost) &&
-         bytes <= std::min(kLoggedOverwriteBytesMax, kLooseCommitBytesMax);
+         bytes <= std::min(kLoggedWriteBytesMax, kLooseCommitBytesMax);
 }
 
 wire::Commit commit_in_record(const Pieces& pieces) {

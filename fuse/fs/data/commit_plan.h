@@ -22,7 +22,7 @@ bool fits_record(const InodeState& inode, const Pieces& pieces);
 /// So little that its bytes may stand in the commit itself, and no block of it is stored or on its way.
 bool may_be_loose(const Pieces& pieces);
 /// Returns true if the pieces are worth several loose extents to a program that waits for each commit.
-bool is_small_overwrite(const InodeState& inode, const Pieces& pieces);
+bool is_small_write(const InodeState& inode, const Pieces& pieces);
 /// Returns false if loose extents of this cost are too much for one commit, and need a block.
 bool fits_commit(std::size_t loose_cost);
 
