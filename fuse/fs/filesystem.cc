@@ -63,7 +63,8 @@ class FileSystem::Impl {
   fs::Quotas quotas{core, writes};
   fs::FileLocks locks{core, writes};
   fs::Coherence coherence{core, writes, locks, quotas};
-  fs::Reader reader{core};
+  fs::Defragmenter defragmenter{core, writes.compactor()};
+  fs::Reader reader{core, defragmenter};
   fs::DirectoryReadAhead read_ahead{core, reader};
   fs::Attributes attributes{core, writes, read_ahead};
   fs::Namespace names{core, writes, attributes, quotas};
@@ -85,6 +86,14 @@ Client& FileSystem::client() {
 
 void FileSystem::own_directories() {
   impl_->core.delegations.enable();
+}
+
+void FileSystem::defragment_on_read() {
+  impl_->defragmenter.enable();
+}
+
+void FileSystem::use_disk_cache(fs::DiskCache& cache) {
+  impl_->core.blocks.use_disk_cache(cache);
 }
 
 void FileSystem::work_for_mirror() {

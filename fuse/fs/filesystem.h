@@ -30,8 +30,9 @@
 namespace chordfs {
 
 namespace fs {
+class DiskCache;
 class Memos;
-}
+}  // namespace fs
 
 class FileSystem {
  public:
@@ -43,6 +44,10 @@ class FileSystem {
   /// Call before start(): programs are told of what they do in directories that this mount has made, and nobody else
   /// has seen, before the ring hears of it (fuse/fs/cache/delegated_records.h, fs/core/journal.h).
   void own_directories();
+  /// From now on fragmented parts of files are rewritten after they were read in order (fs/data/defragmenter.h).
+  void defragment_on_read();
+  /// The cache must outlive this.
+  void use_disk_cache(fs::DiskCache& cache);
   /// This is for the worker of a mirror. It ignores quotas and read-only directories, bypasses the trash, and changes
   /// nothing once its session has expired.
   void work_for_mirror();

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <boost/asio/this_coro.hpp>
 
 #include "proto/base/at_end.h"
@@ -10,38 +11,46 @@
 namespace chordfs::fs {
 
 namespace {
-constexpr std::size_t kPartBytesMax = 64U << 10, kPartCost = 256;
-
-std::string key_of_part(std::string block, std::uint64_t from, std::uint64_t length) {
-  append_u64(block, from);
-  append_u64(block, length);
-  return block;
-}
+constexpr std::size_t kCopiedPartBytesMax = 64U << 10, kPartCost = 256;
 }  // namespace
 
-std::optional<Bytes> BlockCache::find_part(const std::string& block, std::uint64_t from, std::uint64_t length) {
-  return find(key_of_part(block, from, length));
+std::string key_of(const BlockRange& range) {
+  auto key = range.block;
+  if (!range.is_whole()) append_u64(key, std::uint64_t{range.from} << 32U | range.length);
+  return key;
 }
 
-void BlockCache::keep_part(const std::string& block, std::uint64_t from, const Bytes& bytes) {
-  if (bytes.size() > kPartBytesMax) return;
+void BlockCache::keep(const BlockRange& range, const Bytes& bytes) {
+  if (range.is_whole()) return blocks_.put(range.block, {bytes}, bytes.size());
   // The bytes may be a slice of a larger buffer.
-  blocks_.put(key_of_part(block, from, bytes.size()), {Bytes::copy(bytes.view())}, bytes.size() + kPartCost);
+  blocks_.put(key_of(range), {bytes.size() <= kCopiedPartBytesMax ? Bytes::copy(bytes.view()) : bytes},
+              bytes.size() + kPartCost);
 }
 
-std::optional<Bytes> BlockCache::find(const std::string& block) {
-  const auto* kept = blocks_.find(block);
+std::optional<Bytes> BlockCache::find(const BlockRange& range) {
+  const auto* kept = blocks_.find(key_of(range));
   if (!kept) return std::nullopt;
   ++client_.runtime().counts().of(kBlocksFound);
   return kept->bytes;
 }
 
-void BlockCache::passed(const std::string& block, std::size_t bytes) {
-  auto* kept = blocks_.find(block);
+std::optional<Bytes> BlockCache::find_within(const BlockRange& range) {
+  const auto whole = find(range.whole());
+  return whole ? whole->slice(range.from, range.length) : find(range);
+}
+
+bool BlockCache::expected(const BlockRange& range) const {
+  const auto key = key_of(range);
+  return blocks_.contains(key) || flights_.contains(key);
+}
+
+void BlockCache::passed(const BlockRange& range, std::size_t bytes) {
+  auto key = key_of(range);
+  auto* kept = blocks_.find(key);
   if (!kept || kept->passed >= kept->bytes.size()) return;
   kept->passed += bytes;
   if (kept->passed < kept->bytes.size()) return;
-  behind_bytes_ += behind_.emplace_back(block, kept->bytes.size()).second;
+  behind_bytes_ += behind_.emplace_back(std::move(key), kept->bytes.size()).second;
   for (; behind_bytes_ > behind_bytes_max_; behind_.pop_front()) {
     REACHED("block cache drops a block behind a stream");
     blocks_.erase(behind_.front().first);
@@ -49,10 +58,11 @@ void BlockCache::passed(const std::string& block, std::size_t bytes) {
   }
 }
 
-awaitable<Result<Bytes>> BlockCache::fetch(std::string block, std::uint32_t length, std::uint32_t crc) {
+awaitable<Result<Bytes>> BlockCache::fetch(BlockRange range) {
+  const auto key = key_of(range);
   for (;;) {
-    if (auto bytes = find(block)) co_return *bytes;
-    auto under_way = flights_.find(block);
+    if (auto bytes = find(range)) co_return *bytes;
+    auto under_way = flights_.find(key);
     if (under_way == flights_.end()) break;
     auto flight = under_way->second;
     REACHED("read joins a fetch in flight");
@@ -63,21 +73,43 @@ awaitable<Result<Bytes>> BlockCache::fetch(std::string block, std::uint32_t leng
   }
   const auto flight = std::make_shared<Flight>();
   const AtEnd end([&] {
-    flights_.erase(block);
+    flights_.erase(key);
     flight->over.notify_all();
   });
-  flights_.emplace(block, flight);
-  auto bytes = co_await fetch_verified(block, length, crc);
-  if (bytes) blocks_.put(block, {*bytes}, bytes->size());
+  flights_.emplace(key, flight);
+  auto bytes = co_await load(range);
+  if (bytes) keep(range, *bytes);
   flight->result = bytes;
   co_return bytes;
 }
 
-awaitable<Result<Bytes>> BlockCache::fetch_verified(std::string block, std::uint32_t length, std::uint32_t crc) {
-  CO_TRY(auto bytes, co_await client_.get_block(block, 0, length, {length, crc}));
-  if (bytes.size() != length)
-    co_return Error{Errc::corrupt,
-                    fmt::format("block {} does not match the size or checksum in the file's metadata", hex(block))};
+awaitable<Result<Bytes>> BlockCache::load(BlockRange range) {
+  return disk_ != nullptr ? load_through_disk(std::move(range)) : load_from_node(std::move(range));
+}
+
+awaitable<Result<Bytes>> BlockCache::load_through_disk(BlockRange range) {
+  constexpr auto kChunk = DiskCache::kChunkBytes;
+  auto chunks = range;
+  chunks.from = range.from / kChunk * kChunk;
+  chunks.length =
+      std::min((range.from + range.length + kChunk - 1) / kChunk * kChunk, range.block_length) - chunks.from;
+  auto bytes = co_await disk_->read(chunks);
+  if (bytes) {
+    REACHED("block is read from the disk cache");
+    ++client_.runtime().counts().of(kBlocksOnDisk);
+  } else {
+    CO_TRY(bytes, co_await load_from_node(chunks));
+    disk_->write(chunks, *bytes);
+  }
+  co_return bytes->slice(range.from - chunks.from, range.length);
+}
+
+awaitable<Result<Bytes>> BlockCache::load_from_node(BlockRange range) {
+  CO_TRY(auto bytes,
+         co_await client_.get_block(range.block, range.from, range.length, {range.block_length, range.block_crc}));
+  if (bytes.size() != range.length)
+    co_return Error{Errc::corrupt, fmt::format("block {} does not match the size or checksum in the file's metadata",
+                                               hex(range.block))};
   co_return bytes;
 }
 

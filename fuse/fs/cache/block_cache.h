@@ -1,7 +1,7 @@
 #pragma once
-// BlockCache: whole blocks that were read, or are about to be. Blocks are immutable, so nothing here is ever out of
-// date. Reads that want the same block at once share one fetch.
-// Owner: Reader. Thread: the Runtime's. Errors: those of Client::get_block; `corrupt` if the bytes are not those that
+// BlockCache: blocks and parts of blocks that were read, or are about to be. Blocks are immutable, so nothing here is
+// ever out of date. Reads that want the same range at once share one fetch. Only the same range finds a part again.
+// Owner: Core. Thread: the Runtime's. Errors: those of Client::get_block; `corrupt` if the bytes are not those that
 // the map promises. Limits: the bytes that it is given; the oldest blocks go first.
 
 #include <deque>
@@ -10,36 +10,47 @@
 #include <optional>
 #include <string>
 
+#include "fuse/fs/cache/disk_cache.h"
 #include "proto/base/lru.h"
 #include "proto/client/client.h"
 
 namespace chordfs::fs {
 
-/// In Counts: how often find() found one.
-inline constexpr std::string_view kBlocksFound = "blocks found in memory";
+/// In Counts: how often find() found one, and how often the DiskCache had one.
+inline constexpr std::string_view kBlocksFound = "blocks found in memory", kBlocksOnDisk = "blocks found on disk";
 
 /// Returns what a read of any part of the extent's block is checked against.
 inline BlockFacts block_facts(const wire::Extent& extent) {
   return {extent.block_length(), extent.block_crc()};
 }
+/// Returns the part of its block that the extent names.
+inline BlockRange block_range(const wire::Extent& extent) {
+  return {extent.block(), extent.block_length(), extent.block_crc(), extent.block_offset(),
+          static_cast<std::uint32_t>(extent.length())};
+}
+/// Returns a string that is equal only for equal ranges.
+std::string key_of(const BlockRange& range);
 
 class BlockCache {
  public:
   BlockCache(Client& client, std::size_t bytes_max)
       : client_(client), blocks_(bytes_max), behind_bytes_max_(bytes_max / 4) {}
 
-  std::optional<Bytes> find(const std::string& block);
-  /// In the cache or on its way into it.
-  bool expected(const std::string& block) const { return blocks_.contains(block) || flights_.contains(block); }
-  /// The whole block that an extent names.
-  awaitable<Result<Bytes>> fetch(std::string block, std::uint32_t length, std::uint32_t crc);
-  /// So many bytes of it were read by a program that will not come back to them. Once all were, the block is soon
-  /// dropped, so that those of other files stay. The delay is for pages that the kernel reads ahead and then loses.
-  void passed(const std::string& block, std::size_t bytes);
+  /// `disk` must outlive all reads.
+  void use_disk_cache(DiskCache& disk) { disk_ = &disk; }
 
-  /// Small parts of blocks are cached for reads that bypass the page cache. Only the same range finds one again.
-  std::optional<Bytes> find_part(const std::string& block, std::uint64_t from, std::uint64_t length);
-  void keep_part(const std::string& block, std::uint64_t from, const Bytes& bytes);
+  std::optional<Bytes> find(const BlockRange& range);
+  /// Returns the range if it is cached itself, or as a part of its whole block.
+  std::optional<Bytes> find_within(const BlockRange& range);
+  /// In the cache or on its way into it.
+  bool expected(const BlockRange& range) const;
+  awaitable<Result<Bytes>> fetch(BlockRange range);
+  /// Gets the range without keeping it in memory.
+  awaitable<Result<Bytes>> load(BlockRange range);
+  void keep(const BlockRange& range, const Bytes& bytes);
+  /// So many bytes of it were read by a program that will not come back to them. Once all were, the range is soon
+  /// dropped, so that those of other files stay. The delay is for pages that the kernel reads ahead and then loses.
+  void passed(const BlockRange& range, std::size_t bytes);
 
  private:
   struct Kept {
@@ -50,11 +61,13 @@ class BlockCache {
     Signal over;
     std::optional<Result<Bytes>> result;  ///< Still nothing when it is over: the read that fetched it was cancelled.
   };
-  awaitable<Result<Bytes>> fetch_verified(std::string block, std::uint32_t length, std::uint32_t crc);
+  awaitable<Result<Bytes>> load_from_node(BlockRange range);
+  awaitable<Result<Bytes>> load_through_disk(BlockRange range);
 
   Client& client_;
+  DiskCache* disk_ = nullptr;
   Lru<std::string, Kept> blocks_;
-  /// Streams have passed these blocks, the oldest first. Each has its size.
+  /// Streams have passed these ranges, the oldest first. Each has its size.
   std::deque<std::pair<std::string, std::size_t>> behind_;
   std::size_t behind_bytes_ = 0;
   const std::size_t behind_bytes_max_;

@@ -17,7 +17,7 @@ struct CacheSizes {
 
   /// Returns the read-ahead window of each of so many streams. Blocks of a larger one would be evicted unread.
   std::uint64_t ahead_bytes(std::size_t streams = 1) const {
-    return std::clamp<std::uint64_t>(block_bytes / streams / 3, kReadAheadBytesFirst, kReadAheadBytesMax);
+    return std::clamp<std::uint64_t>(block_bytes / streams / 3, kReadAheadBytesFirst, window_bytes);
   }
   /// Returns the largest block that each of so many streams can keep cached beside its window.
   std::uint64_t whole_block_bytes(std::size_t streams) const { return block_bytes / streams / 2; }
@@ -26,7 +26,9 @@ struct CacheSizes {
   std::uint64_t commit_bytes;                ///< Of one file: that much is committed at once.
   std::size_t blocks_queued;                 ///< Written blocks on their way, or waiting for it.
   std::size_t block_bytes;                   ///< Blocks that were read.
-  std::size_t fetches;                       ///< Blocks that are on their way here.
+  std::size_t fetch_bytes;                   ///< Blocks that are on their way here.
+  std::uint64_t window_bytes;                ///< The read-ahead of one stream.
+  std::size_t puts;                          ///< Large blocks that are on their way to the nodes.
   std::size_t answer_bytes;                  ///< What arcs answered and leased.
   std::size_t delegated_bytes;               ///< Delegated directories take about 500 bytes for a file.
   std::size_t map_bytes;                     ///< Where the blocks of open files are.
@@ -39,7 +41,8 @@ inline constexpr std::size_t kVersionCost = 150;
 inline constexpr std::size_t kDirectoryCost = 220;
 inline constexpr std::size_t kExtentCost = 260;
 inline constexpr std::size_t kPieceCost = 400;
-inline constexpr std::size_t kFetchesMax = 16;
+inline constexpr std::size_t kFetchBytesMin = 4U << 20, kFetchBytesMax = 256U << 20;
+inline constexpr std::size_t kBlocksInFlight = 8, kBlocksInFlightMax = 32;
 inline constexpr std::size_t kBlocksQueuedMax = 256;
 
 inline CacheSizes::CacheSizes(std::uint64_t all) {
@@ -56,8 +59,12 @@ inline CacheSizes::CacheSizes(std::uint64_t all) {
   directories = share(1) / kDirectoryCost;
   commit_bytes = dirty_bytes / 2;
   blocks_queued = std::clamp<std::size_t>(dirty_bytes >> 20, 8, kBlocksQueuedMax);
-  // So many blocks of 4 MiB for reads, and as many for reading ahead, may be in memory beside those that are kept.
-  fetches = std::clamp<std::size_t>(block_bytes / (std::size_t{6} << 20), 2, kFetchesMax);
+  // So much for reads, and as much for reading ahead, may be in memory beside the blocks that are kept.
+  fetch_bytes = std::clamp(block_bytes / 3, kFetchBytesMin, kFetchBytesMax);
+  // The windows grow from the default size of the cache on.
+  const auto scale = std::max<std::uint64_t>(all / kCacheBytesDefault, 1);
+  window_bytes = kReadAheadBytesMax * std::min<std::uint64_t>(scale, 8);
+  puts = std::min<std::size_t>(kBlocksInFlight * scale, kBlocksInFlightMax);
 }
 
 }  // namespace chordfs::fs

@@ -1,5 +1,6 @@
 #include "fuse/fs/cache/known_contents.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "proto/base/bytes.h"
@@ -8,6 +9,12 @@
 #include "proto/wire/limits.h"
 
 namespace chordfs::fs {
+
+std::span<const wire::Extent> MapPiece::overlapping(std::uint64_t begin, std::uint64_t end) const {
+  const auto first =
+      std::ranges::partition_point(extents, [&](const auto& one) { return one.offset() + one.length() <= begin; });
+  return {first, std::partition_point(first, extents.end(), [&](const auto& one) { return one.offset() < end; })};
+}
 
 void add_to(MapPiece& piece, wire::QueryAnswer answer) {
   piece.size = answer.inode().attr().size();
@@ -96,6 +103,9 @@ std::set<std::shared_ptr<MapPiece>> KnownContents::put_back(Pieces pieces, const
                                                             std::optional<std::uint64_t> size) {
   pieces_ = std::move(pieces);
   std::set<std::shared_ptr<MapPiece>> changed;
+  // A reader that has fragments rewritten would otherwise fetch its long piece again for each range.
+  constexpr int kMergedExtentsMax = 32;
+  const bool is_merge = commit.copies() > 0 && commit.extents_size() <= kMergedExtentsMax;
   for (const auto& extent : commit.extents()) {
     auto at = pieces_.upper_bound(extent.offset());
     if (at != pieces_.begin()) --at;
@@ -103,7 +113,7 @@ std::set<std::shared_ptr<MapPiece>> KnownContents::put_back(Pieces pieces, const
       const auto piece = at->second.lock();
       if (piece && piece->to <= extent.offset()) {
         ++at;
-      } else if (piece && piece->extents.size() < std::size_t{4} * kShortPieceExtents) {
+      } else if (piece && (is_merge || piece->extents.size() < std::size_t{4} * kShortPieceExtents)) {
         REACHED("commit patches the cached map");
         patch(*piece, extent);
         changed.insert(piece);

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,9 @@ struct MapPiece {
   std::vector<wire::Extent> extents;            ///< By offset, not overlapping.
   std::map<std::string, std::uint64_t> used;    ///< How many bytes of each block the extents name.
   std::size_t loose = 0;                        ///< Bytes that the extents have themselves.
+
+  /// Returns the extents that have any of the bytes [begin, end).
+  std::span<const wire::Extent> overlapping(std::uint64_t begin, std::uint64_t end) const;
 };
 
 /// Adds what an answer (to ReadMap, or to GetInode with the contents along) tells of the map.
@@ -81,7 +85,9 @@ class KnownContents {
   /// A commit was done or refused, and that tells where the contents are; `unknown`: only that they are not where they
   /// seemed to be.
   void are(Layout layout);
-  /// One question about the map at a time.
+  /// Random reads of such a file each need a short piece of their own.
+  bool is_fragmented() const { return is_fragmented_; }
+  /// Other questions about the map go one at a time, because each is likely to answer the next.
   awaitable<Semaphore::Hold> turn_to_ask() { return asking_.acquire(); }
 
   // ---- Reads that no node answered ----

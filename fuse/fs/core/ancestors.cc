@@ -28,9 +28,9 @@ awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::* wan
     if (const auto now = client_.runtime().now(); cached == nullptr || now >= known.asked + kAncestorsKnownFor) {
       const auto attr = co_await metadata_.get_attr(ino);
       if (!attr && attr.code() != Errc::bad_handle) co_return attr.error();
-      known = attr && attr->nlink() > 0
-                  ? Known{ino != kRootIno ? attr->parent() : 0, attr->has_quota(), attr->read_only(), now}
-                  : Known{.asked = now};
+      known = attr && attr->nlink() > 0 ? Known{ino != kRootIno ? attr->parent() : 0, attr->has_quota(),
+                                                attr->read_only(), attr->has_snapshots(), now}
+                                        : Known{.asked = now};
       known_.put(ino, known);
     }
     if (known.*wanted) dirs.push_back(ino);
@@ -41,6 +41,11 @@ awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::* wan
 
 awaitable<Result<std::vector<Ino>>> Ancestors::with_quota(Ino dir) {
   return select(has_limits_ && client_.has_quotas() ? dir : 0, &Known::has_quota);
+}
+
+awaitable<Result<bool>> Ancestors::has_snapshots(Ino ino) {
+  CO_TRY(const auto marked, co_await select(ino, &Known::has_snapshots));
+  co_return !marked.empty();
 }
 
 awaitable<Result<void>> Ancestors::check_writable(Ino ino) {

@@ -1,5 +1,5 @@
 #pragma once
-// Ancestors walks from a directory up to the root, to find the quotas and read-only directories above it.
+// Ancestors walks from a directory up to the root, to find the quotas, read-only directories and snapshots above it.
 // Owner: Core. Thread: the Runtime's.
 // Limits: if another mount moves a directory, or gives it a limit, that goes unnoticed for up to kAncestorsKnownFor.
 
@@ -27,11 +27,13 @@ class Ancestors {
   awaitable<Result<std::vector<Ino>>> with_quota(Ino dir);
   /// Fails with read_only in a mirror. A file with several names counts where its first one is.
   awaitable<Result<void>> check_writable(Ino ino);
+  /// Returns true if a directory above the inode has snapshots, or a schedule for them.
+  awaitable<Result<bool>> has_snapshots(Ino ino);
 
  private:
   struct Known {
     Ino parent = 0;  ///< 0: the chain ends here.
-    bool has_quota = false, is_read_only = false;
+    bool has_quota = false, is_read_only = false, has_snapshots = false;
     Time asked{};
   };
   awaitable<Result<std::vector<Ino>>> select(Ino ino, bool Known::* wanted);

@@ -5,8 +5,10 @@
 #include <functional>
 #include <string>
 
+#include "fuse/fs/cache/block_cache.h"
 #include "fuse/fs/cache/lookups.h"
 #include "fuse/fs/cache/names.h"
+#include "fuse/fs/cache/prefetch_budget.h"
 #include "fuse/fs/core/ancestors.h"
 #include "fuse/fs/core/mapped_writes.h"
 #include "fuse/fs/core/metadata_store.h"
@@ -51,6 +53,8 @@ class Core {
   Answers answers;
   Believed believed{client, answers};
   Lookups lookups;
+  BlockCache blocks{client, sizes.block_bytes};
+  PrefetchBudget prefetches{sizes.block_bytes / 2};
   AttributeCache attrs{client, sizes, inodes};
   MountSession session;
   WriteDelegations writers{client, answers, session};

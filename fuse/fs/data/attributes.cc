@@ -78,9 +78,12 @@ awaitable<Result<Attributes::Entry>> Attributes::entry(EntryPlace place) {
 /// What comes is found by the lookups that follow. If nothing comes, each asks for itself.
 awaitable<void> Attributes::fetch(Ino dir, Lookups::Page page) {
   auto query = page_of(dir, page.after, page.entries, true);
-  query.mutable_read_dir()->set_contents_max(page.contents_max);
+  query.mutable_read_dir()->set_contents_max(
+      static_cast<std::uint32_t>(std::min<std::uint64_t>(page.contents_max, core_.prefetches.available())));
   const auto answer = co_await fetch(std::move(query));
   if (!answer) co_return;
+  for (const auto& entry : answer->entries())
+    if (!entry.contents().empty()) core_.prefetches.note_prefetched(entry.ino(), entry.contents().size());
   const auto last = answer->entries().empty() ? page.after : answer->entries().rbegin()->cookie();
   core_.lookups.fetched(dir, static_cast<std::uint32_t>(answer->entries_size()), std::max(last, answer->go_on_after()),
                         answer->end());

@@ -165,25 +165,41 @@ awaitable<Result<std::set<std::string>>> Compactor::choose_victims(Ino ino, std:
 
 awaitable<Result<void>> Compactor::compact(Ino ino, std::uint64_t slack) {
   CO_TRY(const auto victims, co_await choose_victims(ino, slack));
-  for (std::uint64_t from = 0; !victims.empty();) {
-    CO_TRY(const auto page, co_await read_map(ino, from, kFileBytesMax));
-    Extents batch;
+  if (!victims.empty()) CO_TRY_VOID(co_await rewrite_blocks(ino, {0, kFileBytesMax}, &victims));
+  co_return Result<void>();
+}
+
+awaitable<Result<bool>> Compactor::rewrite_range(Ino ino, RangeSet::Range range) {
+  return rewrite_blocks(ino, range, nullptr);
+}
+
+awaitable<Result<bool>> Compactor::rewrite_blocks(Ino ino, RangeSet::Range range,
+                                                  const std::set<std::string>* victims) {
+  bool is_complete = true;
+  for (auto from = range.from; from < range.to;) {
+    CO_TRY(const auto page, co_await read_map(ino, from, range.to));
+    std::vector<Extents> batches;
+    // The bytes of a range will be read together, like those of a stream.
+    const auto block_bytes = victims != nullptr ? kWriteBlockBytes : kStreamBlockBytes;
     std::uint64_t bytes = 0;
     for (const auto& extent : page.extents()) {
-      if (!victims.contains(extent.block())) continue;
-      if (batch.size() == kExtentsPerRewrite || (bytes > 0 && bytes + extent.length() > kWriteBlockBytes)) {
-        REACHED("compaction needs several blocks");
-        CO_TRY_VOID(co_await rewrite(ino, std::exchange(batch, {})));
+      if (extent.block().empty() || (victims != nullptr && !victims->contains(extent.block()))) continue;
+      if (batches.empty() || batches.back().size() == kExtentsPerRewrite || bytes + extent.length() > block_bytes) {
+        REACHED_IF(!batches.empty(), "compaction needs several blocks");
+        batches.emplace_back();
         bytes = 0;
       }
-      batch.push_back(extent);
+      batches.back().push_back(extent);
       bytes += extent.length();
     }
-    if (!batch.empty()) CO_TRY_VOID(co_await rewrite(ino, std::move(batch)));
+    for (auto& batch : batches) {
+      CO_TRY(const bool is_rewritten, co_await rewrite(ino, std::move(batch)));
+      is_complete = is_complete && is_rewritten;
+    }
     if (page.end() || page.extents().empty()) break;
     from = end_in_file(*page.extents().rbegin());
   }
-  co_return Result<void>();
+  co_return is_complete;
 }
 
 awaitable<Result<Bytes>> Compactor::gather(const Extents& extents) {
@@ -199,6 +215,8 @@ awaitable<Result<Bytes>> Compactor::gather(const Extents& extents) {
   for (std::size_t at = 0; const auto& extent : extents) {
     if (extent.block().empty())
       std::ranges::copy(extent.data(), buffer.data() + at);
+    else if (const auto cached = core_.blocks.find_within(block_range(extent)))
+      std::ranges::copy(cached->view(), buffer.data() + at);
     else
       by_place[{extent.block(), extent.block_offset()}].emplace_back(&extent, at);
     at += extent.length();
@@ -241,24 +259,24 @@ awaitable<Result<wire::Extent>> Compactor::pack(Ino ino, const Extents& extents)
   co_return stored.error();
 }
 
-awaitable<Result<void>> Compactor::rewrite(Ino ino, Extents extents) {
+awaitable<Result<bool>> Compactor::rewrite(Ino ino, Extents extents) {
   const auto hold = core_.client.hold_blocks();
   const auto copy = co_await pack(ino, extents);
   // The rest of a block may have died meanwhile. The other blocks of the batch wait for the next look.
   REACHED_IF(copy.code() == Errc::no_block, "compaction finds its source deleted");
-  if (!copy) co_return copy.code() == Errc::no_block ? Result<void>() : copy.error();
+  if (!copy) co_return copy.code() == Errc::no_block ? Result<bool>(false) : copy.error();
   auto outcome = Outcome::file_changed;
   for (int attempt = 0; outcome == Outcome::file_changed && attempt < kCommitAttemptsMax; ++attempt) {
     REACHED_IF(attempt > 0, "compaction commits again");
     CO_TRY(outcome, co_await commit(ino, extents, *copy));
   }
   REACHED_IF(outcome == Outcome::done, "compaction replaces extents");
-  if (outcome == Outcome::done) co_return Result<void>();
+  if (outcome == Outcome::done) co_return true;
   REACHED("compaction drops its unused block");
   std::ignore =
       co_await core_.client.drop_blocks(core_.client.arc_of_block(copy->block()), std::vector(1, copy->block()));
   if (outcome == Outcome::other_writer) co_return Error{Errc::would_block, "another mount is writing the file"};
-  co_return Result<void>();
+  co_return false;
 }
 
 awaitable<Result<Compactor::Outcome>> Compactor::commit(Ino ino, const Extents& extents, const wire::Extent& copy) {

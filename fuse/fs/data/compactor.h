@@ -39,6 +39,9 @@ class Compactor {
   /// Stores the bytes of the extents one after the other in a new block of `ino`, and returns an extent that describes
   /// this block. What is read is checked against the extents. At most kBlockBytesMax together.
   awaitable<Result<wire::Extent>> pack(Ino ino, const Extents& extents);
+  /// Copies what the range has in blocks into new ones, in the order of the file. Returns false if the file has changed
+  /// so often that some of it was left.
+  awaitable<Result<bool>> rewrite_range(Ino ino, RangeSet::Range range);
 
  private:
   struct Count {
@@ -54,7 +57,9 @@ class Compactor {
   awaitable<Result<void>> compact(Ino ino, std::uint64_t slack);
   awaitable<Result<wire::QueryAnswer>> read_map(Ino ino, std::uint64_t from, std::uint64_t to);
   awaitable<Result<std::set<std::string>>> choose_victims(Ino ino, std::uint64_t slack);
-  awaitable<Result<void>> rewrite(Ino ino, Extents extents);
+  /// Null `victims` stand for all blocks.
+  awaitable<Result<bool>> rewrite_blocks(Ino ino, RangeSet::Range range, const std::set<std::string>* victims);
+  awaitable<Result<bool>> rewrite(Ino ino, Extents extents);
   awaitable<Result<Bytes>> gather(const Extents& extents);
   enum class Outcome { done, all_dead, file_changed, other_writer };
   /// `copy` describes the new block, which has the bytes of `extents` one after the other. After an error the commit

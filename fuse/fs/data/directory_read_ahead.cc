@@ -1,5 +1,6 @@
 #include "fuse/fs/data/directory_read_ahead.h"
 
+#include <algorithm>
 #include <limits>
 #include <utility>
 
@@ -16,7 +17,7 @@ constexpr int kCreditMax = 4;
 /// Programs that read in another order than that of the listing use few files of each page. So each further page must
 /// be earned with this many hits.
 constexpr std::uint32_t kHitsPerPage = 4;
-constexpr std::uint32_t kPageContentBytes = 512U << 10;
+constexpr std::uint64_t kPageContentBytes = 512U << 10;
 constexpr std::uint64_t kEnd = std::numeric_limits<std::uint64_t>::max();
 }  // namespace
 
@@ -25,7 +26,7 @@ awaitable<void> DirectoryReadAhead::before_listing(Ino dir) {
   directories_.erase(dir);
   // The page replaces the program's own request to the arc, so there is none if the listing is cached.
   if (credit_ == 0 || !core_.metadata.is_leased(dir) || core_.delegations.holds(dir) ||
-      core_.answers.names_known_to(dir) != 0)
+      core_.answers.names_known_to(dir) != 0 || core_.prefetches.available() == 0)
     co_return;
   --credit_;
   directories_.put(dir, {});
@@ -34,6 +35,7 @@ awaitable<void> DirectoryReadAhead::before_listing(Ino dir) {
 
 void DirectoryReadAhead::note_read(const wire::Attr& file) {
   if (std::exchange(last_file_, file.ino()) == file.ino()) return;
+  core_.prefetches.note_read(std::min(file.size(), tree::kOpenMapBytes));
   reads_in_a_row_ = std::exchange(last_dir_, file.parent()) == file.parent() ? reads_in_a_row_ + 1 : 1;
   auto* directory = directories_.find(file.parent());
   if (directory != nullptr && directory->covers(cookie_of(file.name_hash())) && ++directory->hits >= kHitsPerPage)
@@ -41,12 +43,15 @@ void DirectoryReadAhead::note_read(const wire::Attr& file) {
 }
 
 awaitable<void> DirectoryReadAhead::before_open(Ino file) {
-  if ((credit_ == 0 && reads_in_a_row_ < kFilesReadFirst) || core_.delegations.covers_contents(file)) co_return;
+  const bool is_prefetched = core_.prefetches.is_unread(file);
+  const bool may_fetch = (credit_ > 0 || reads_in_a_row_ >= kFilesReadFirst) && core_.prefetches.available() > 0;
+  if ((!may_fetch && !is_prefetched) || core_.delegations.covers_contents(file)) co_return;
   wire::Query open;
   open.mutable_get_inode()->set_ino(file);
   open.mutable_get_inode()->set_open(true);
   const auto cached = core_.answers.find(open);
-  if (!cached || !cached->inode().attr().has_name_hash() || core_.tasks.stopping()) co_return;
+  if (is_prefetched) core_.prefetches.note_opened(file, cached && has_contents(*cached));
+  if (!may_fetch || !cached || !cached->inode().attr().has_name_hash() || core_.tasks.stopping()) co_return;
   const auto& attr = cached->inode().attr();
   const auto dir = attr.parent();
   const auto cookie = cookie_of(attr.name_hash());
@@ -76,7 +81,7 @@ awaitable<void> DirectoryReadAhead::before_open(Ino file) {
 
 awaitable<void> DirectoryReadAhead::fetch(Ino dir, std::uint64_t after) {
   auto* directory = directories_.find(dir);
-  if (directory == nullptr || directory->fetching) co_return;
+  if (directory == nullptr || directory->fetching || core_.prefetches.available() == 0) co_return;
   const auto came = directory->fetching = std::make_shared<Signal>();
   ++directory->pages;
   const AtEnd end([&] {
@@ -89,7 +94,7 @@ awaitable<void> DirectoryReadAhead::fetch(Ino dir, std::uint64_t after) {
   read.set_after(after);
   read.set_entries_max(kFilesAhead);
   read.set_plus(true);
-  read.set_contents_max(kPageContentBytes);
+  read.set_contents_max(static_cast<std::uint32_t>(std::min(kPageContentBytes, core_.prefetches.available())));
   read.set_maps(true);
   const auto page = co_await core_.metadata.ask(dir, std::move(query));
   directory = directories_.find(dir);
@@ -97,14 +102,22 @@ awaitable<void> DirectoryReadAhead::fetch(Ino dir, std::uint64_t after) {
   if (after != directory->to) directory->after = after;
   directory->last_after = after;
   directory->to = page->end() || page->entries().empty() ? kEnd : page->entries().rbegin()->cookie();
-  std::uint64_t bytes = 0;
-  for (const auto& entry : page->entries())
+  const auto bytes_max = std::min(core_.sizes.ahead_bytes() / 2, core_.prefetches.available());
+  for (std::uint64_t bytes = 0; const auto& entry : page->entries()) {
+    auto fetched = entry.ByteSizeLong();
     for (const auto& extent : entry.extents()) {
-      if (extent.block().empty()) continue;
       bytes += extent.block_length();
-      if (bytes > core_.sizes.ahead_bytes() / 2) co_return;
-      reader_.prefetch(extent);
+      if (!extent.block().empty() && bytes <= bytes_max && reader_.prefetch(block_range(extent).whole()))
+        fetched += extent.block_length();
     }
+    core_.prefetches.note_prefetched(entry.ino(), fetched);
+  }
+}
+
+bool DirectoryReadAhead::has_contents(const wire::QueryAnswer& open) const {
+  return open.end() && std::ranges::all_of(open.extents(), [this](const wire::Extent& extent) {
+           return extent.block().empty() || reader_.is_expected(block_range(extent).whole());
+         });
 }
 
 }  // namespace chordfs::fs

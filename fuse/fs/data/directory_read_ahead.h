@@ -4,7 +4,8 @@
 //
 // A page is fetched only under a lease on the directory, so it recalls no delegation. Errors are left to the reads.
 // Owner: FileSystem. Thread: the Runtime's.
-// Limits: a page has kFilesAhead files at most, and its blocks half of CacheSizes::ahead_bytes.
+// Limits: a page has kFilesAhead files at most, and its blocks half of CacheSizes::ahead_bytes. The PrefetchBudget
+// pays for both.
 
 #include <cstdint>
 #include <memory>
@@ -42,6 +43,8 @@ class DirectoryReadAhead {
     bool covers(std::uint64_t cookie) const { return cookie > after && cookie <= to; }
   };
   awaitable<void> fetch(Ino dir, std::uint64_t after);
+  /// Returns true if a read after this answer needs no request of its own.
+  bool has_contents(const wire::QueryAnswer& open) const;
 
   Core& core_;
   Reader& reader_;

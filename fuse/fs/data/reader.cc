@@ -13,6 +13,14 @@ namespace chordfs::fs {
 
 namespace {
 constexpr Duration kCheckTimeoutEvery = 100ms;
+/// Such parts of blocks are cached for reads that bypass the page cache.
+constexpr std::size_t kKeptPartBytesMax = 64U << 10;
+
+/// Even the smallest request takes a node's thread and a seek.
+std::size_t fetch_cost(const BlockRange& range) {
+  constexpr std::size_t kRequestCost = 64U << 10;
+  return std::max<std::size_t>(range.length, kRequestCost);
+}
 
 awaitable<void> deliver(awaitable<Result<Bytes>> read, OneShot<Result<Bytes>> to) {
   to.set(co_await std::move(read));
@@ -71,6 +79,7 @@ awaitable<Result<Bytes>> Reader::read_committed(std::shared_ptr<InodeState> inod
     auto bytes = co_await read_with_map(inode, range);
     if (bytes.code() == Errc::unavailable) bytes = co_await retry_until_timeout(inode, range, since, bytes.error());
     if (!bytes) inode->contents.read_failed(bytes.error(), core_.runtime().now(), range.from, range.to);
+    if (bytes && range.whole_blocks) defragmenter_.note_read(*inode, {range.from, range.to});
     if (bytes.code() != Errc::no_block && bytes.code() != Errc::corrupt) co_return bytes;
     // While other mounts keep replacing the blocks, no attempt counts.
     if (std::exchange(version, inode->attr.version()) < inode->attr.version()) attempt = 1;
@@ -105,11 +114,16 @@ awaitable<Result<Bytes>> Reader::retry_until_timeout(std::shared_ptr<InodeState>
 
 awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::map_piece(std::shared_ptr<InodeState> inode, Range range) {
   auto& contents = inode->contents;
+  const auto cached = [&] {
+    auto known = contents.piece(range.from, inode->attr.size());
+    // Only a long piece tells which blocks are worth fetching whole.
+    return known && range.whole_blocks && known->is_short ? nullptr : known;
+  };
+  if (auto known = cached()) co_return known;
   const auto queued = core_.runtime().now();
-  auto turn = co_await contents.turn_to_ask();
-  // Only a long piece tells which blocks are worth fetching whole.
-  if (auto known = contents.piece(range.from, inode->attr.size()); known && !(range.whole_blocks && known->is_short))
-    co_return known;
+  Semaphore::Hold turn;
+  if (range.whole_blocks || !contents.is_fragmented()) turn = co_await contents.turn_to_ask();
+  if (auto known = cached()) co_return known;
   // If the read that had the turn before this one got no answer, this one does not wait for as long again.
   if (const auto* error = contents.unanswered_after(queued)) co_return *error;
   auto piece = co_await ask_for_piece(inode, range);
@@ -152,20 +166,18 @@ awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::ask_for_piece(std::sh
 }
 
 void Reader::add_fetches(const MapPiece& piece, Range range, std::vector<Fetch>& fetches) {
-  auto ends_before = [&](const wire::Extent& extent) { return extent.offset() + extent.length() <= range.from; };
-  for (auto at = std::ranges::partition_point(piece.extents, ends_before); at != piece.extents.end(); ++at) {
-    if (at->offset() >= range.to) return;
-    auto from = std::max(range.from, at->offset());
-    auto to = std::min(range.to, at->offset() + at->length());
-    if (at->block().empty()) {
-      fetches.push_back({from, static_cast<std::uint32_t>(to - from), *at, false});
+  for (const auto& extent : piece.overlapping(range.from, range.to)) {
+    auto from = std::max(range.from, extent.offset());
+    auto to = std::min(range.to, extent.offset() + extent.length());
+    if (extent.block().empty()) {
+      fetches.push_back({from, static_cast<std::uint32_t>(to - from), extent, false});
       continue;
     }
     // A block of which most has been written over is not worth fetching whole.
-    bool worth = range.whole_blocks && at->block_length() <= range.whole_bytes_max &&
-                 piece.used.at(at->block()) >= at->block_length() / 4;
-    bool whole = worth || at->block_length() <= kSmallBlockBytes;
-    fetches.push_back({from, static_cast<std::uint32_t>(to - from), *at, whole, range.once, range.is_direct});
+    bool worth = range.whole_blocks && extent.block_length() <= range.whole_bytes_max &&
+                 piece.used.at(extent.block()) >= extent.block_length() / 4;
+    bool whole = worth || extent.block_length() <= kSmallBlockBytes;
+    fetches.push_back({from, static_cast<std::uint32_t>(to - from), extent, whole, range.once, range.is_direct});
   }
 }
 
@@ -261,28 +273,36 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
   const auto& extent = what.extent;
   if (extent.block().empty())
     co_return Bytes::copy(std::string_view(extent.data()).substr(what.offset - extent.offset(), what.length));
-  auto from = extent.block_offset() + (what.offset - extent.offset());
-  const auto part_of = [&](const Bytes& block) {
-    if (what.once) cache_.passed(extent.block(), what.length);
-    return block.slice(from, what.length);
+  const auto part = block_range(extent);
+  auto wanted = part;
+  wanted.from += static_cast<std::uint32_t>(what.offset - extent.offset());
+  wanted.length = what.length;
+  const auto whole = part.whole();
+  const auto wanted_of = [&](const BlockRange& range, const Bytes& bytes) {
+    if (what.once) cache_.passed(range, wanted.length);
+    return bytes.slice(wanted.from - range.from, wanted.length);
   };
-  if (const auto block = cache_.find(extent.block())) co_return part_of(*block);
-  if (what.is_direct)
-    if (auto part = cache_.find_part(extent.block(), from, what.length)) co_return *std::move(part);
-  auto place = co_await fetching_.acquire();
-  queued_.erase(extent.block());
-  if (what.whole || cache_.expected(extent.block())) {
-    CO_TRY(const auto block, co_await cache_.fetch(extent.block(), extent.block_length(), extent.block_crc()));
-    co_return part_of(block);
+  // Read-ahead fetches the whole block, or else the extent's part of it.
+  if (const auto bytes = cache_.find(whole)) co_return wanted_of(whole, *bytes);
+  if (const auto bytes = part.is_whole() ? std::nullopt : cache_.find(part)) co_return wanted_of(part, *bytes);
+  const bool is_kept = what.is_direct && wanted.length <= kKeptPartBytesMax;
+  if (auto bytes = is_kept ? cache_.find(wanted) : std::nullopt) co_return *std::move(bytes);
+  const BlockRange* shared = nullptr;
+  if (what.whole || cache_.expected(whole))
+    shared = &whole;
+  else if (!part.is_whole() && is_expected(part))
+    shared = &part;
+  const auto place = co_await fetching_.acquire(fetch_cost(shared != nullptr ? *shared : wanted));
+  if (shared != nullptr) {
+    queued_.erase(key_of(*shared));
+    CO_TRY(const auto bytes, co_await cache_.fetch(*shared));
+    co_return wanted_of(*shared, bytes);
   }
   REACHED("part of a block is read");
-  auto part = co_await core_.client.get_block(extent.block(), static_cast<std::uint32_t>(from), what.length,
-                                              block_facts(extent));
-  if (part && part->size() != what.length)
-    co_return Error{Errc::corrupt,
-                    fmt::format("block {}: a node returned fewer bytes than requested", hex(extent.block()))};
-  if (part && what.is_direct) cache_.keep_part(extent.block(), from, *part);
-  co_return part;
+  queued_.erase(key_of(whole));
+  auto bytes = co_await cache_.load(wanted);
+  if (bytes && is_kept) cache_.keep(wanted, *bytes);
+  co_return bytes;
 }
 
 // ---- Ahead of the program ----
@@ -297,21 +317,25 @@ awaitable<void> Reader::read_ahead(std::shared_ptr<InodeState> inode, Range rang
     add_fetches(**piece, range, fetches);
     start = (*piece)->to;
   }
-  for (const auto& what : fetches)
-    if (what.whole) prefetch(what.extent);
+  for (const auto& what : fetches) {
+    if (what.whole)
+      prefetch(block_range(what.extent).whole());
+    else if (!what.extent.block().empty() && what.extent.length() <= range.whole_bytes_max)
+      prefetch(block_range(what.extent));
+  }
 }
 
-void Reader::prefetch(const wire::Extent& extent) {
-  if (!cache_.expected(extent.block()) && queued_.insert(extent.block()).second)
-    core_.tasks.spawn("fetch ahead", fetch_ahead(extent));
+bool Reader::prefetch(const BlockRange& range) {
+  if (cache_.expected(range) || cache_.expected(range.whole()) || !queued_.insert(key_of(range)).second) return false;
+  core_.tasks.spawn("fetch ahead", fetch_ahead(range));
+  return true;
 }
 
-awaitable<void> Reader::fetch_ahead(wire::Extent extent) {
-  auto place = co_await fetching_ahead_.acquire();
-  if (queued_.erase(extent.block()) == 0 || cache_.expected(extent.block())) co_return;
+awaitable<void> Reader::fetch_ahead(BlockRange range) {
+  const auto place = co_await fetching_ahead_.acquire(fetch_cost(range));
+  if (queued_.erase(key_of(range)) == 0 || cache_.expected(range)) co_return;
   // Whether it succeeded does not matter: the read itself will see.
-  auto ignored = co_await cache_.fetch(extent.block(), extent.block_length(), extent.block_crc());
-  (void)ignored;
+  std::ignore = co_await cache_.fetch(std::move(range));
 }
 
 }  // namespace chordfs::fs

@@ -3,7 +3,7 @@
 // until something else than a commit of this mount changes the inode; blocks as long as there is room.
 // Owner: FileSystem. Thread: the Runtime's.
 // Errors: no_block in spite of a fresh map, corrupt and unavailable become io_error naming the block.
-// Limits: CacheSizes::fetches blocks or parts of blocks for all reads together, as many again for reading ahead.
+// Limits: CacheSizes::fetch_bytes are on their way for all reads together, and as many for reading ahead.
 
 #include <memory>
 #include <set>
@@ -14,6 +14,7 @@
 #include "fuse/fs/cache/block_cache.h"
 #include "fuse/fs/core/core.h"
 #include "fuse/fs/core/inode/open_file.h"
+#include "fuse/fs/data/defragmenter.h"
 #include "proto/base/tunable.h"
 
 namespace chordfs::fs {
@@ -24,15 +25,16 @@ TUNABLE(std::uint64_t, kSmallBlockBytes, 128U << 10, 1024);
 
 class Reader {
  public:
-  explicit Reader(Core& core)
+  Reader(Core& core, Defragmenter& defragmenter)
       : core_(core),
-        cache_(core.client, core.sizes.block_bytes),
-        fetching_(core.sizes.fetches),
-        fetching_ahead_(core.sizes.fetches) {}
+        defragmenter_(defragmenter),
+        fetching_(core.sizes.fetch_bytes),
+        fetching_ahead_(core.sizes.fetch_bytes) {}
 
   awaitable<Result<Bytes>> read(std::shared_ptr<OpenFile> file, std::uint64_t offset, std::size_t size, Destination to);
-  /// Fetches the extent's block into the cache in the background.
-  void prefetch(const wire::Extent& extent);
+  /// Fetches the range into the cache in the background. Returns false if it is there or on its way already.
+  bool prefetch(const BlockRange& range);
+  bool is_expected(const BlockRange& range) const { return cache_.expected(range) || queued_.contains(key_of(range)); }
   void note_closed(Handle handle) { streams_.end(handle); }
 
  private:
@@ -75,13 +77,14 @@ class Reader {
   awaitable<void> fetch_share(Share share, Fetch what);
 
   awaitable<void> read_ahead(std::shared_ptr<InodeState> inode, Range range);
-  awaitable<void> fetch_ahead(wire::Extent extent);
+  awaitable<void> fetch_ahead(BlockRange range);
 
   Core& core_;
-  BlockCache cache_;
+  Defragmenter& defragmenter_;
+  BlockCache& cache_ = core_.blocks;
   Semaphore fetching_;
   Semaphore fetching_ahead_;
-  /// The read-ahead of these blocks waits for its turn. A read that comes first cancels it.
+  /// The read-ahead of the ranges with these keys waits for its turn. A read that comes first cancels it.
   std::set<std::string> queued_;
   ActiveStreams streams_;
 };

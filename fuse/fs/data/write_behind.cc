@@ -20,7 +20,11 @@ constexpr Duration kClosesWaitFor = 30s;
 /// A put that has timed out gets so long to succeed under another identifier.
 constexpr Duration kLastPutWithin = 4 * kClientDeadline;
 /// Behind a longer queue a block might not be stored within kPendingWaitMax.
-constexpr std::size_t kQueuedBeforePendingMax = 4 * kBlocksInFlight;
+constexpr std::size_t kQueuedBeforePendingMax = 4 * kBlocksInFlight * kPlacesPerLargePut;
+
+std::size_t places_for(const Upload& upload) {
+  return std::min(upload.contents.size() / kPutPlaceBytes + 1, kPlacesPerLargePut);
+}
 
 /// A put may need so many round trips to find its holders before its first byte leaves.
 constexpr int kLookupRoundTrips = 4;
@@ -369,6 +373,7 @@ void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::sha
   upload->error.reset();
   note_slow_uploads();
   ++under_way_;
+  places_wanted_ += places_for(*upload);
   core_.tasks.spawn("store a block", store_block(inode, upload));
 }
 
@@ -392,9 +397,11 @@ awaitable<Result<void>> WriteBehind::put(Ino ino, Upload& upload) {
 awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload) {
   const auto ticket = window_.begin(upload->contents.size(), core_.runtime().now());
   inode->progress.upload_begins(ticket.queued);
+  const auto places = places_for(*upload);
   // Commits that wait for the upload must hear of its end, also if this task is cancelled.
   const AtEnd end([&] {
     --under_way_;
+    places_wanted_ -= places;
     window_.end(ticket);
     inode->progress.upload_ends();
     core_.dirty.changed().notify_all();
@@ -404,7 +411,7 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
     }
     inode->stored.notify_all();
   });
-  auto place = co_await places_.acquire();
+  auto place = co_await places_.acquire(places);
   // The bytes were written over meanwhile: only this task still has the upload.
   if (upload.use_count() == 1) co_return;
   auto done = co_await put(inode->ino, *upload);
@@ -434,7 +441,7 @@ std::shared_ptr<PendingBlocks> WriteBehind::store_behind(const std::shared_ptr<I
                                                          const std::vector<std::shared_ptr<Upload>>& uploads) {
   std::size_t bytes = 0;
   for (const auto& upload : uploads) bytes += upload->state == Upload::State::stored ? 0 : upload->contents.size();
-  if (bytes == 0 || bytes > kPendingBytesMax || disks_full_ || under_way_ >= kQueuedBeforePendingMax ||
+  if (bytes == 0 || bytes > kPendingBytesMax || disks_full_ || places_wanted_ >= kQueuedBeforePendingMax ||
       core_.runtime().now() < closes_wait_until_ || core_.tasks.stopping() ||
       !core_.delegations.covers_contents(inode->ino))
     return nullptr;

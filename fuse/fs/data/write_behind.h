@@ -7,7 +7,7 @@
 // and is tried again by the next commit, unless it can never be stored (the file is gone, the session lost).
 // No arc gets an extent before its block is durable; never names a block again after an outcome was unknown.
 // Limits: CacheSizes::dirty_bytes of unsent data and its memos, then writers wait up to kRoomWaitMax or the timeout;
-// less on a slow link (UploadWindow); kBlocksInFlight blocks on their way.
+// less on a slow link (UploadWindow); CacheSizes::puts large blocks on their way, or more small ones.
 
 #include <functional>
 #include <map>
@@ -30,7 +30,8 @@ static_assert(kSlowLinkRememberedFor <= kRoomWaitMax, "an outdated upload rate f
 inline constexpr Duration kRestWaitMax = 2s;
 /// The wait is shorter if no further part may come, or if it needs the commit to make room.
 inline constexpr Duration kDoubtfulRestWaitMax = 200ms;
-inline constexpr std::size_t kBlocksInFlight = 8;
+/// A put takes a place for each kPutPlaceBytes, but no more than a large block does.
+inline constexpr std::size_t kPutPlaceBytes = 64U << 10, kPlacesPerLargePut = 8;
 /// Under a delegation a close does not wait for blocks of up to this size together.
 TUNABLE(std::size_t, kPendingBytesMax, 1U << 20, 8192);
 /// Later changes wait in the journal for such blocks, but no longer than this unless the link is slow.
@@ -181,7 +182,7 @@ class WriteBehind {
   Core& core_;
   Compactor compactor_{core_};
   std::function<void(std::shared_ptr<InodeState>)> on_contended_;
-  Semaphore places_{kBlocksInFlight};
+  Semaphore places_{core_.sizes.puts * kPlacesPerLargePut};
   UploadWindow window_;
   std::multimap<Time, Ino> waiting_pages_;  ///< Writes from mappings that wait for room, by their arrival.
   std::uint64_t slow_upload_waits_ = 0;
@@ -191,6 +192,7 @@ class WriteBehind {
   bool disks_full_ = false;         ///< The last block was refused for that.
   Time closes_wait_until_{};        ///< Pending blocks have failed lately.
   std::size_t under_way_ = 0;       ///< Blocks on their way or waiting for a place.
+  std::size_t places_wanted_ = 0;   ///< They take so many places together.
   Signal unsent_;                   ///< There is something to watch over.
   Signal hurry_;                    ///< A writer waits for room.
 };
