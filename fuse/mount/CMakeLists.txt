@@ -4,6 +4,7 @@ chordfs_library(chordfs_invalidator
 
 chordfs_library(chordfs_mount
   SOURCES caller/caller_mounts.cc caller/kernel_file.cc caller/rights.cc caller/signals.cc caller/system_call.cc
+    disk_cache/cache_directory.cc disk_cache/local_disk_cache.cc
     kernel/attributes.cc kernel/directory.cc kernel/flags.cc kernel/kernel_inodes.cc kernel/moved_names.cc
     kernel/newer_protocol.cc kernel/owners.cc kernel/private_device.cc kernel/request.cc kernel/subtree.cc kernel/whole_write.cc
     page_cache/direct_reads.cc page_cache/direct_writes.cc page_cache/kernel_sizes.cc page_cache/page_twins.cc

@@ -18,6 +18,7 @@
 
 #include "fuse/fs/filesystem.h"
 #include "fuse/mount/caller/rights.h"
+#include "fuse/mount/disk_cache/local_disk_cache.h"
 #include "fuse/mount/restart/keeper.h"
 #include "fuse/mount/restart/replace.h"
 #include "fuse/mount/serve/serve.h"
@@ -40,6 +41,8 @@ namespace chordfs::mount {
 namespace {
 
 constexpr Duration kAskAgainAfter = 1s;
+/// Most blocks that wait for the disk cache are also in the memory cache, with which they share their bytes.
+constexpr std::uint64_t kCachePerQueuedByte = 4;
 
 std::string joined(const std::vector<Endpoint>& endpoints) {
   std::string all;
@@ -100,7 +103,14 @@ awaitable<Unanswered> resume(FileSystem& files, Kept& kept, const Options& optio
 
 awaitable<Problem> run_filesystem(Server server, Client& client, const Options& options) {
   auto& kept = server.kept;
+  std::optional<LocalDiskCache> disk_cache;
   FileSystem files(client, options.cache_bytes, &kept.memos());
+  if (!options.cache_dir.empty())
+    files.use_disk_cache(
+        disk_cache.emplace(server.runtime,
+                           CacheDirectory(options.cache_dir, options.cache_dir_bytes.value_or(kCacheDirBytesDefault),
+                                          kept.control().ring.bytes()),
+                           options.cache_bytes / kCachePerQueuedByte));
   if (options.write_back.value_or(false)) files.own_directories();
   Problem problem;
   Unanswered unanswered;
@@ -115,10 +125,12 @@ awaitable<Problem> run_filesystem(Server server, Client& client, const Options& 
   client.set_timeout(serves ? options.timeout : Duration());
   if (serves) {
     if (!(mount_flags(options.fuse) & (MS_NOATIME | MS_RDONLY))) files.keep_access_times();
+    if (!(mount_flags(options.fuse) & MS_RDONLY)) files.defragment_on_read();
     problem = co_await serve(server.runtime, files, kept, std::move(unanswered), server.signals, options,
                              [&] { begin_to_serve(server.launch, options); });
   }
   co_await files.stop();
+  if (disk_cache) co_await disk_cache->flush();
   if (const auto flushed = files.final_flush(); !flushed && !problem)
     problem = Failure{Exit::failed, fmt::format("{}: {}", options.mount_point, flushed.error().context)};
   // The memos go with the filesystem.
@@ -230,7 +242,9 @@ Problem run(const Options& options, Launch& launch, Kept& kept) {
 
 Problem check(Options& options) {
   if (auto problem = check_fuse(geteuid() == 0)) return problem;
-  return check_mount_point(options.mount_point, options.nonempty ? Contents::may_be_anything : Contents::must_be_empty);
+  const auto contents = options.nonempty ? Contents::may_be_anything : Contents::must_be_empty;
+  if (auto problem = check_mount_point(options.mount_point, contents)) return problem;
+  return check_cache_dir(options.cache_dir, options.mount_point);
 }
 
 /// The exit code of what is done without a server.

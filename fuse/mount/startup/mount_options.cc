@@ -134,6 +134,26 @@ bool add_own(std::string_view name, std::optional<std::string_view> value, Optio
   return true;
 }
 
+Result<void> set_cache_dir(std::string_view value, Options& out) {
+  out.cache_dir.clear();
+  for (std::size_t at = 0; at < value.size(); ++at)
+    out.cache_dir += value[value[at] == '\\' && at + 1 < value.size() ? ++at : at];
+  // A mount leaves its working directory, and reads its options again when its program is replaced.
+  if (out.cache_dir.starts_with('/')) return {};
+  return Error{Errc::invalid,
+               "the mount option 'cache-dir' needs an absolute path, as in cache-dir=/var/cache/chordfs"};
+}
+
+Result<void> set_cache_dir_size(std::string_view value, Options& out) {
+  const auto bytes = parse_size(value);
+  if (!bytes || *bytes < kCacheDirBytesMin)
+    return Error{Errc::invalid,
+                 "the mount option 'cache-dir-size' needs a size of at least 16M, as in cache-dir-size=50G" +
+                     (bytes ? "" : ": " + bytes.error().context)};
+  out.cache_dir_bytes = *bytes;
+  return {};
+}
+
 Result<void> add_one(std::string_view option, Unknown unknown, Options& out) {
   const auto equals = option.find('=');
   const auto name = option.substr(0, equals);
@@ -144,6 +164,8 @@ Result<void> add_one(std::string_view option, Unknown unknown, Options& out) {
     TRY(out.cache_bytes, parse_cache_size(std::string(*value)));
     return {};
   }
+  if (name == "cache-dir") return set_cache_dir(value.value_or(""), out);
+  if (name == "cache-dir-size") return set_cache_dir_size(value.value_or(""), out);
   if (name == "wait" || name == "timeout") {
     const auto time = parse_duration(value.value_or(""), BareNumber::seconds);
     if (!time)

@@ -16,12 +16,14 @@
 #include <climits>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <memory>
 #include <sstream>
 #include <vector>
 
 #include "fuse/mount/startup/mount_options.h"
+#include "proto/base/text/printable.h"
 #include "proto/base/text/words.h"
 extern char** environ;
 
@@ -116,6 +118,14 @@ Problem check_mount_point(std::string& path, Contents contents) {
   if (contents == Contents::must_be_empty && !empty_directory(path))
     return problem("the mount point is not empty (to mount over its contents, use -o nonempty)");
   return {};
+}
+
+Problem check_cache_dir(const std::string& cache_dir, const std::string& mount_point) {
+  std::error_code ignored;
+  const auto below = std::filesystem::weakly_canonical(cache_dir, ignored).lexically_relative(mount_point);
+  if (cache_dir.empty() || below.empty() || *below.begin() == "..") return {};
+  return Failure{Exit::usage, fmt::format("cache-dir={} lies in the mount itself: choose a directory on a local disk",
+                                          printable(cache_dir))};
 }
 
 Problem check_fuse(bool root) {

@@ -45,7 +45,8 @@ constexpr const char* kOptionHelp =
     "Mount options as in mount(8) and mount.fuse3(8); also timeout=SECONDS (calls wait so long for unavailable nodes; "
     "default 60), hard (they wait for ever), soft (they fail within seconds), wait=SECONDS (for a ring that is still "
     "starting), nonempty, verbose, log-file=FILE, "
-    "cache-size=SIZE, ring=ID, zone=NAME (prefer the replicas there), plain, nodirsync, direct_io (bypass the page "
+    "cache-size=SIZE, cache-dir=DIR (keep blocks on a local disk too), cache-dir-size=SIZE (default 10G), ring=ID, "
+    "zone=NAME (prefer the replicas there), plain, nodirsync, direct_io (bypass the page "
     "cache), idmap, noidmap";
 
 /// Under a name that begins so (mount.fuse.chordfs) the program is called by mount(8), with the arguments that it gives
@@ -147,6 +148,8 @@ std::variant<Options, Exit> parse_command_line(int argc, const char* const* argv
   for (const auto& list : given.mount_options)
     if (auto added = add_mount_options(list, given.unknown, options); !added)
       return usage(program, added.error().context);
+  if (options.cache_dir_bytes && options.cache_dir.empty())
+    return usage(program, "the mount option 'cache-dir-size' needs a directory as well: add cache-dir=DIR");
   if (!given.cache_size.empty()) {
     auto bytes = parse_cache_size(given.cache_size);
     if (!bytes) return usage(program, bytes.error().context);

@@ -15,6 +15,7 @@
 namespace chordfs::mount {
 
 inline constexpr Duration kTimeoutDefault = 60s;
+inline constexpr std::uint64_t kCacheDirBytesDefault = std::uint64_t{10} << 30, kCacheDirBytesMin = 16U << 20;
 
 struct Options {
   std::string mount_point;
@@ -38,6 +39,8 @@ struct Options {
   bool plain = false;                              ///< The ring has no keys, though this user has a key of another one.
   std::vector<std::string> fuse;                   ///< -o: each one option, for libfuse and the kernel.
   std::uint64_t cache_bytes = kCacheBytesDefault;  ///< --cache-size.
+  std::string cache_dir;                           ///< -o cache-dir=: an absolute path, or empty.
+  std::optional<std::uint64_t> cache_dir_bytes;    ///< -o cache-dir-size=.
   std::chrono::seconds wait{};  ///< -o wait=: for how long a ring that does not serve yet is asked again.
   std::string log_file;         ///< Empty: standard error, or nowhere in the background.
 };

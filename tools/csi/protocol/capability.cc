@@ -14,9 +14,10 @@ namespace chordfs::csi {
 
 namespace {
 constexpr std::size_t kOptionBytesMax = 1000;
-/// These would change what is mounted, or keep the mount from outliving the driver.
-constexpr auto kDriverOptions = std::to_array<std::string_view>(
-    {"allow_root", "auto_unmount", "fsname", "log-file", "plain", "remount", "ring", "subdir", "subtype", "wait"});
+/// These would change what is mounted, write into the driver's container, or keep the mount from outliving the driver.
+constexpr auto kDriverOptions =
+    std::to_array<std::string_view>({"allow_root", "auto_unmount", "cache-dir", "cache-dir-size", "fsname", "log-file",
+                                     "plain", "remount", "ring", "subdir", "subtype", "wait"});
 }  // namespace
 
 Result<MountRequest> parse_capability(const v1::VolumeCapability& capability) {
