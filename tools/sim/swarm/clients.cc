@@ -35,7 +35,9 @@ void Clients::start(std::size_t machine) {
                                .has_long_session = run_.config.has_long_sessions,
                                .has_key = run_.config.has_intruders,
                                .timeout = fitting(pick(rng_, kTimeouts)),
-                               .cache_bytes = rng_.chance(0.5) ? kCacheBytesMin : kCacheBytesDefault};
+                               .cache_bytes = rng_.chance(0.5) ? kCacheBytesMin : kCacheBytesDefault,
+                               .has_disk_cache = rng_.chance(0.3),
+                               .defragments = rng_.chance(0.8)};
     client = &all_.emplace_back(run_, options);
     client->machine = machine;
     client->kills_programs = run_.config.faults == FaultMode::any && rng_.chance(0.4);

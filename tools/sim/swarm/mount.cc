@@ -19,7 +19,10 @@ class Mount::Worker final : public MountProgram {
   Worker(Mount& mount, Runtime& runtime, Transport& transport)
       : MountProgram(mount.ring_, runtime, transport, mount.memos_.get(), mount.options_.cache_bytes),
         mount_(mount),
+        disk_cache_(runtime, mount.cached_chunks_),
         calls_(runtime) {
+    if (mount.options_.has_disk_cache) files_.use_disk_cache(disk_cache_);
+    if (mount.options_.defragments) files_.defragment_on_read();
     if (mount.options_.has_delegations) files_.own_directories();
     files_.observe_losses([&mount](const Loss& loss) {
       if (mount.host_.alive()) mount.reports_loss(loss);
@@ -74,6 +77,7 @@ class Mount::Worker final : public MountProgram {
   }
 
   Mount& mount_;
+  SimDiskCache disk_cache_;
   TaskGroup calls_;
 };
 

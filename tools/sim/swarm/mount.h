@@ -14,6 +14,7 @@
 #include "fuse/fs/filesystem.h"
 #include "fuse/fs/handoff/memos.h"
 #include "tools/sim/rings/ring_world.h"
+#include "tools/sim/swarm/disk_cache.h"
 #include "tools/sim/swarm/page_cache.h"
 
 namespace chordfs::swarm {
@@ -25,6 +26,7 @@ struct MountOptions {
   bool has_key = false;           ///< It is a member with a key of its own, and not trusted as a node is.
   Duration timeout{};             ///< Calls wait so long for the ring.
   std::uint64_t cache_bytes = kCacheBytesDefault;
+  bool has_disk_cache = false, defragments = false;
 };
 
 /// The program is killed if its call takes so long.
@@ -83,6 +85,7 @@ class Mount {
   const MountOptions options_;
   std::vector<char> memory_;
   std::unique_ptr<fs::Memos> memos_;
+  SimDiskCache::Chunks cached_chunks_;
   SimHost& host_;
   Worker* worker_ = nullptr;  ///< This is null unless a worker takes calls.
   std::set<CallNumber> unanswered_;
