@@ -15,7 +15,7 @@ _ANSWER_SECONDS = 60
 
 
 def _answers(process: int) -> bool:
-    """Mounts and nodes block SIGUSR1 and read it from a signalfd. A mount's supervisor does not, and version 0.1 would die."""
+    """Mounts and nodes block SIGUSR1 and read it from a signalfd. A mount's supervisor, with the same command line, does not."""
     status = pathlib.Path(f"/proc/{process}/status").read_text(encoding="utf-8")
     return bool(int(status.partition("SigBlk:")[2].split()[0], 16) >> (signal.SIGUSR1 - 1) & 1)
 

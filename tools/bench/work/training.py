@@ -29,6 +29,9 @@ def training(stage: Stage) -> None:
             raise RuntimeError(f"{len(paths) * _FILE_BYTES} bytes were written, but {size} were read")
 
     stage.cold()
+    # A data loader lists its files first, which makes a mount prefetch.
+    for folder in stage.folder.iterdir():
+        os.listdir(folder)
     epoch("shuffled-read")
     # A real data set does not fit into the page cache either.
     stage.drop_page_cache()
