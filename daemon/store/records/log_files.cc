@@ -22,8 +22,9 @@ namespace {
 
 /// The sync that follows has to write all of them.
 constexpr std::size_t kZerosMax = 512U << 10;
-/// Zeros double what is written. That pays if the last syncs, at least so many, had so few bytes each.
-constexpr std::uint64_t kSyncsMin = 8, kBytesPerSyncMax = 32U << 10;
+/// Zeros double what is written. That pays if the last syncs, at least so many, had so few bytes each. A logged write
+/// stands there twice: as an entry of its arc's log, and as a record.
+constexpr std::uint64_t kSyncsMin = 8, kBytesPerSyncMax = 96U << 10;
 
 /// RocksDB's log consists of blocks, and each block of records. Their header has a checksum (4 bytes), the length (2,
 /// little-endian) and a type (1) that is never 0. A block ends where no header fits.
