@@ -57,7 +57,7 @@ FLOORS = {
     "daemon/arc": (["raft", "copies", "news", "membership"], {"arc.h", "messenger.h"}),
     "daemon/node": (["shared", "placement", "planner", "cluster", "blocks", "auth", "sessions", "transactions", "background",
                      "snapshots", "metadata"], set()),
-    "fuse/mount": (["startup", "caller", "kernel", "page_cache", "restart", "serve"], set()),
+    "fuse/mount": (["startup", "disk_cache", "caller", "kernel", "page_cache", "restart", "serve"], set()),
     "tools/cli": (["output", "frame", "files", "reports", "inspect", "access", "admin", "retention", "volumes", "mirror"],
                   set()),
     "tools/csi": (["protocol", "mounter", "node", "controller"], set()),

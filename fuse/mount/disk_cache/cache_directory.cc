@@ -10,8 +10,10 @@
 #include <algorithm>
 #include <bit>
 #include <cerrno>
+#include <cstdlib>
 #include <ctime>
 #include <memory>
+#include <ratio>
 #include <system_error>
 #include <tuple>
 
@@ -142,7 +144,7 @@ Result<Descriptor> CacheDirectory::prepare() {
   return open_private();
 }
 
-std::optional<Bytes> CacheDirectory::read(const fs::BlockRange& range) const {
+std::optional<Bytes> CacheDirectory::read(const fs::BlockRange& range, std::int64_t now) const {
   const auto top = open_private();
   if (!top) return std::nullopt;
   const auto name = name_of(range);
@@ -155,7 +157,7 @@ std::optional<Bytes> CacheDirectory::read(const fs::BlockRange& range) const {
   auto bytes = std::move(buffer).freeze();
   if (crcs != crcs_of(bytes.view(), range, name.seed)) return std::nullopt;
   if (struct stat status{};
-      ::fstat(file.number(), &status) == 0 && std::abs(std::time(nullptr) - status.st_mtime) >= kTouchAfterSeconds)
+      ::fstat(file.number(), &status) == 0 && std::abs(now / std::nano::den - status.st_mtime) >= kTouchAfterSeconds)
     ::futimens(file.number(), nullptr);
   return bytes;
 }

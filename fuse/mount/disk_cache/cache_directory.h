@@ -31,7 +31,8 @@ class CacheDirectory {
 
   /// Creates what is missing of the directory. Errors: io_error, not_permitted (another user could see its files).
   Result<Descriptor> prepare();
-  std::optional<Bytes> read(const fs::BlockRange& range) const;
+  /// `now` is in nanoseconds since 1970.
+  std::optional<Bytes> read(const fs::BlockRange& range, std::int64_t now) const;
   /// Errors: those of prepare(), and disk_full.
   Result<void> write(const fs::BlockRange& range, const Bytes& bytes);
 

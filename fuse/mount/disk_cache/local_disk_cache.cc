@@ -39,16 +39,13 @@ LocalDiskCache::LocalDiskCache(Runtime& runtime, CacheDirectory directory, std::
   const SignalsBlocked blocked;
   readers_ = std::make_unique<asio::thread_pool>(kReaderThreads);
   writer_ = std::make_unique<asio::thread_pool>(1);
+  // This notes which disk the directory is on. The first write reports a failure.
   ++queued_bytes_;
   submit(
-      *writer_,
-      [](CacheDirectory& files) -> Result<void> {
-        TRY_VOID(files.prepare());
-        return {};
-      },
-      [this](const Result<void>& prepared) {
+      *writer_, [](CacheDirectory& files) { return files.prepare().has_value(); },
+      [this](bool /*is_prepared*/) {
         --queued_bytes_;
-        note_written(prepared);
+        written_.notify_all();
       });
 }
 
@@ -83,7 +80,10 @@ awaitable<std::optional<Bytes>> LocalDiskCache::read(fs::BlockRange range) {
   const OneShot<std::optional<Bytes>> found;
   ++reads_;
   submit(
-      *readers_, [range = std::move(range)](const CacheDirectory& files) { return files.read(range); },
+      *readers_,
+      [range = std::move(range), now = runtime_.wall_now()](const CacheDirectory& files) {
+        return files.read(range, now);
+      },
       [this, found](std::optional<Bytes> bytes) {
         --reads_;
         found.set(std::move(bytes));

@@ -121,11 +121,18 @@ Problem check_mount_point(std::string& path, Contents contents) {
 }
 
 Problem check_cache_dir(const std::string& cache_dir, const std::string& mount_point) {
+  if (cache_dir.empty()) return {};
   std::error_code ignored;
-  const auto below = std::filesystem::weakly_canonical(cache_dir, ignored).lexically_relative(mount_point);
-  if (cache_dir.empty() || below.empty() || *below.begin() == "..") return {};
-  return Failure{Exit::usage, fmt::format("cache-dir={} lies in the mount itself: choose a directory on a local disk",
-                                          printable(cache_dir))};
+  const auto path = std::filesystem::weakly_canonical(cache_dir, ignored);
+  if (const auto below = path.lexically_relative(mount_point); !below.empty() && *below.begin() != "..")
+    return Failure{Exit::usage, fmt::format("cache-dir={} lies in the mount itself: choose a directory on a local disk",
+                                            printable(cache_dir))};
+  const auto existing = std::filesystem::exists(path, ignored) ? path : (path / "").parent_path().parent_path();
+  if (::access((existing / ".").c_str(), W_OK) != 0)
+    fmt::print(stderr,
+               "chordfs-mount: warning: mounting without a disk cache, because cache-dir={} cannot be used: {}\n",
+               printable(cache_dir), std::strerror(errno));
+  return {};
 }
 
 Problem check_fuse(bool root) {

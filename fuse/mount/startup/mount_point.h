@@ -19,7 +19,7 @@ std::optional<MountEntry> mounted_at(const std::string& path,
 enum class Contents { must_be_empty, may_be_anything };
 /// Makes `path` absolute. A problem if nothing can be mounted there.
 Problem check_mount_point(std::string& path, Contents contents);
-/// A problem if the disk cache would lie in the mount itself. Other faults of that directory only turn the cache off.
+/// A problem if the disk cache would lie in the mount itself. Other faults of that directory only get a warning.
 Problem check_cache_dir(const std::string& cache_dir, const std::string& mount_point);
 /// A problem if this machine or this user has no FUSE.
 Problem check_fuse(bool root);
