@@ -33,9 +33,10 @@ awaitable<void> ArcScheduler::wait_for_turn(ArcNumber arc) {
 }
 
 void ArcScheduler::add_caller(ArcNumber arc) {
-  auto& flow = flows_[arc];
+  auto& flow = flows_.try_emplace(arc, 0, Duration::min()).first->second;
   ++flow.callers;
-  flow.virtual_time = std::max(flow.virtual_time, virtual_time_);
+  // An arc that has paused is one slice ahead of the busy ones.
+  flow.virtual_time = std::max(flow.virtual_time, virtual_time_ - kBatchEvery);
   if (turn_) return;
   turn_ = Turn{arc};
   check_later();
