@@ -13,11 +13,11 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
   unmount quick_start backups image machine_keys nat subdir tmpfile typed volumes overwritten bench_round_trip lock_files
   local_reads system_calls docker mirror interfaces flushes write_verifier leave_keeps_voters foreign_blocks garbage_mounted
   forget_disk last_replica verify verify_lost verify_old recover_behind no_space returning adopt repair_limits sharing
-  mirror_refusals drain_damaged narrow_uplink worker trace stalled_calls page_cache)
+  mirror_refusals drain_damaged narrow_uplink worker trace stalled_calls page_cache disk_cache device_flushes)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.
-set(sized backups append append_whole beginnings big_file busy churn coherence copies counts every_step fio full_ring garbage git hostile
+set(sized device_flushes backups append append_whole beginnings big_file busy churn coherence copies counts every_step fio full_ring garbage git hostile
   damaged_metadata keeper kill_all kill_one locks lost_node make many_entries many_pieces many_tables memory new_addresses old_kernel one_full
   overlay posix_basics postgres power_loss quotas random_writes recover relaxed restart ring_gone snapshots snapshots_postgres
   soak split sqlite trash trash_room tree_copy two_mounts upgrade vim redundancy upgrade_0e667dd weights overwritten lock_files
@@ -29,10 +29,10 @@ set(deep busy churn coding_convert coding_disks every_step full_ring hostile los
   reboots mirror_drill old_kernel_torture)
 # These tests assert limits in seconds with CHORDFS_TEST_TIMED=1, and need the machine for themselves then. At full size
 # busy and old_kernel need that too: one overloads the machine, and the other is some ten times slower than the machine.
-set(timed busy counts kill_all kill_one locks many_pieces new_addresses old_kernel old_kernel_torture split system_calls
+set(timed busy counts device_flushes kill_all kill_one locks many_pieces new_addresses old_kernel old_kernel_torture split system_calls
   upgrade web)
 # These tests also run against programs that were built with sanitizers.
-set(sanitized basic keeper kill_one two_mounts append cli trash disks overwritten coding_small trace)
+set(sanitized basic keeper kill_one two_mounts append cli trash disks overwritten coding_small trace disk_cache)
 
 # These tests run with I/O threads, which a machine with two processors would not start by itself.
 set(threaded basic big_file coherence disks fio hostile keeper kill_one memory paused two_mounts upgrade_0e667dd coding_convert

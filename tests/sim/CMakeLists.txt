@@ -20,7 +20,8 @@ chordfs_test(bad_links_test
   LABEL sim)
 
 chordfs_test(budgets_test
-  SOURCES budgets_test.cc sharing_budgets_test.cc
+  SOURCES budgets_test.cc sharing_budgets_test.cc speed/fragments_test.cc speed/parallel_writers_test.cc speed/shuffled_reads_test.cc
+    speed/windows_test.cc
   DEPENDS chordfs_scenarios
   LABEL sim)
 

@@ -5,6 +5,11 @@ chordfs_test(fuse_mount_test
   DEPENDS chordfs_mount chordfs_local_client chordfs_rpc chordfs_sim
   LABEL unit)
 
+chordfs_test(disk_cache_test
+  SOURCES cache_directory_test.cc
+  DEPENDS chordfs_mount chordfs_rpc
+  LABEL unit)
+
 chordfs_test(invalidator_test
   SOURCES invalidator_test.cc
   DEPENDS chordfs_invalidator chordfs_rpc

@@ -46,6 +46,15 @@ TEST(MountOptions, TheTimeoutIs60SUnlessAnOptionSetsIt) {
   EXPECT_GT(timeout_with("hard"), 365 * 24h);
 }
 
+TEST(MountOptions, TheDiskCacheNeedsAnAbsolutePathAndASensibleSize) {
+  const auto options = parsed({"/mnt", "--via", "6001", "-o", R"(cache-dir=/a\,b,cache-dir-size=2GiB)"});
+  EXPECT_EQ(options.cache_dir, "/a,b");
+  EXPECT_EQ(options.cache_dir_bytes, std::uint64_t{2} << 30U);
+  for (const auto* option : {"cache-dir", "cache-dir=", "cache-dir=here", "cache-dir-size=1G",
+                             "cache-dir=/a,cache-dir-size=1M", "cache-dir=/a,cache-dir-size=much"})
+    EXPECT_EQ(ended({"/mnt", "--via", "6001", "-o", option}), Exit::usage) << option;
+}
+
 TEST(MountOptions, MountPointMayComeLast) {
   EXPECT_EQ(parsed({"-o", "ro", "--via", "6001", "/mnt"}).mount_point, "/mnt");
 }

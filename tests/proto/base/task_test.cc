@@ -252,8 +252,8 @@ TEST_F(TaskGroupTest, OtherExceptionsAreBugs) {
 
 class SemaphoreTest : public TaskTest {
  public:
-  awaitable<void> hold_and_note(Semaphore* places, int number) {
-    auto hold = co_await places->acquire();
+  awaitable<void> hold_and_note(Semaphore* places, int number, std::size_t count = 1) {
+    auto hold = co_await places->acquire(count);
     ++inside_;
     const AtEnd leave([this] { --inside_; });
     most_inside_ = std::max(most_inside_, inside_);
@@ -289,6 +289,25 @@ TEST_F(SemaphoreTest, NewcomerDoesNotOvertakeTheOneWhoWaits) {
     tasks.spawn("second", t->hold_and_note(&places, 2));
     co_await tasks.join();
     EXPECT_EQ(t->seen_, (std::vector{1, 2}));
+  }(this));
+}
+
+TEST_F(SemaphoreTest, ALargeRequestHoldsUpSmallerOnesUntilItIsCancelled) {
+  run([](SemaphoreTest* t) -> awaitable<void> {
+    Semaphore places(4);
+    TaskGroup large(t->runtime_);
+    TaskGroup small(t->runtime_);
+    const auto hold = co_await places.acquire(2);
+    large.spawn("large", t->hold_and_note(&places, 1, 100));
+    small.spawn("small", t->hold_and_note(&places, 2));
+    small.spawn("small", t->hold_and_note(&places, 3));
+    co_await turns();
+    EXPECT_TRUE(t->seen_.empty());
+    large.stop();
+    co_await large.join();
+    co_await small.join();
+    EXPECT_EQ(t->seen_, (std::vector{2, 3}));
+    EXPECT_EQ(t->most_inside_, 2);
   }(this));
 }
 

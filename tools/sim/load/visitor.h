@@ -16,12 +16,14 @@ class Visitor {
   using Work = std::function<awaitable<void>(FileSystem&)>;
 
   /// Returns once the ring is mounted, with write-back. A Visitor with the `name` of an earlier one is a remount.
-  explicit Visitor(RingWorld& ring, double clock_rate = 1.0, std::string name = {})
+  explicit Visitor(RingWorld& ring, double clock_rate = 1.0, std::string name = {},
+                   std::uint64_t cache_bytes = kCacheBytesDefault)
       : ring_(ring),
         host_(ring.world().add_host({.clock_rate = clock_rate,
                                      .program =
-                                         [this](Runtime& runtime, Transport& transport) {
-                                           return std::make_unique<Mount>(ring_, runtime, transport, name_);
+                                         [this, cache_bytes](Runtime& runtime, Transport& transport) {
+                                           return std::make_unique<Mount>(ring_, runtime, transport, name_,
+                                                                          cache_bytes);
                                          }})),
         name_(name.empty() ? "visitor " + std::to_string(host_.index()) : std::move(name)) {
     host_.start();
@@ -61,8 +63,8 @@ class Visitor {
 
   class Mount final : public MountProgram {
    public:
-    Mount(RingWorld& ring, Runtime& runtime, Transport& transport, std::string name)
-        : MountProgram(ring, runtime, transport), name_(std::move(name)) {
+    Mount(RingWorld& ring, Runtime& runtime, Transport& transport, std::string name, std::uint64_t cache_bytes)
+        : MountProgram(ring, runtime, transport, nullptr, cache_bytes), name_(std::move(name)) {
       files_.own_directories();
     }
     using MountProgram::unmount;

@@ -89,14 +89,14 @@ TEST_F(CommitPlan, LooseBytesStandInTheCommitItself) {
   EXPECT_FALSE(may_be_loose(pieces)) << "its block is on the way already";
 }
 
-TEST_F(CommitPlan, ASmallOverwriteBecomesSeveralLooseExtents) {
+TEST_F(CommitPlan, ASmallWriteToALargeFileBecomesSeveralLooseExtents) {
   const std::string bytes(64U << 10, 'x');
   inode.writing.write(4096, bytes, kMoment);
   const auto pieces = inode.writing.unsent().sealed(inode.writing.seal_all());
   inode.attr = at_version(4, 4096);
-  EXPECT_FALSE(is_small_overwrite(inode, pieces));
+  EXPECT_FALSE(is_small_write(inode, pieces));
   inode.attr = at_version(4, 2 * kLooseMax);
-  ASSERT_TRUE(is_small_overwrite(inode, pieces));
+  ASSERT_TRUE(is_small_write(inode, pieces));
   const auto commit = commit_in_extents({}, pieces);
   std::string joined;
   for (const auto& extent : commit.extents()) {

@@ -1,0 +1,139 @@
+// A file that was overwritten at random is rewritten when it is read in order, unless that would cost others.
+#include "proto/snapshots/catalog.h"
+#include "proto/wire/posix/inode_flags.h"
+#include "tests/sim/speed/bed.h"
+
+namespace chordfs {
+namespace {
+
+constexpr std::size_t kMebibyte = 1U << 20, kImageMebibytes = 16, kRequest = 256U << 10, kOverwritesPerMebibyte = 100;
+
+class Fragments : public testing::Test {
+ protected:
+  void SetUp() override {
+    dir_ = bed_.make_directory(kRootIno, "images");
+    bed_.run([&](FileSystem& files) -> awaitable<Result<void>> {
+      CO_TRY(image_, co_await make_file(files, dir_, "image", contents_.size(), '-'));
+      co_return co_await overwrite(files, kImageMebibytes * kOverwritesPerMebibyte);
+    });
+    remount();
+  }
+  void remount() {
+    bed_.remount();
+    bed_.run([](FileSystem& files) -> awaitable<Result<void>> {
+      files.defragment_on_read();
+      co_return Result<void>();
+    });
+  }
+  awaitable<Result<void>> overwrite(FileSystem& files, std::size_t count) {
+    CO_TRY(const auto opened, co_await files.open(image_));
+    for (std::size_t i = 1; i <= count; ++i) {
+      const auto offset = rng_.next() % (contents_.size() / kPageBytes) * kPageBytes;
+      std::string page(kPageBytes, static_cast<char>('a' + i % 26));
+      contents_.replace(offset, kPageBytes, page);
+      CO_TRY_VOID(co_await files.write(opened.handle, offset, Bytes::take(std::move(page))));
+      if (i % 100 == 0) CO_TRY_VOID(co_await files.flush(opened.handle));
+    }
+    CO_TRY_VOID(co_await files.close(opened.handle, 0));
+    co_await files.release(opened.handle);
+    co_return Result<void>();
+  }
+  awaitable<Result<void>> read_image(FileSystem& files) {
+    CO_TRY(const auto opened, co_await files.open(image_, 0, Access::read_only));
+    for (std::size_t at = 0; at < contents_.size(); at += kRequest) {
+      CO_TRY(const auto bytes, co_await files.read(opened.handle, at, kRequest));
+      EXPECT_TRUE(bytes.view() == std::string_view(contents_).substr(at, kRequest)) << at;
+    }
+    co_await files.release(opened.handle);
+    co_return Result<void>();
+  }
+  /// Returns the block requests for each MiB, with those of the rewrites.
+  double pass() {
+    const auto requests = bed_.count(kBlocksAskedFor, [&](FileSystem& files) -> awaitable<Result<void>> {
+      CO_TRY_VOID(co_await read_image(files));
+      co_await files.client().runtime().sleep(10s);
+      co_return Result<void>();
+    });
+    remount();
+    return requests / kImageMebibytes;
+  }
+  wire::Attr attributes() {
+    wire::Attr attr;
+    bed_.run([&](FileSystem& files) -> awaitable<Result<void>> {
+      CO_TRY(attr, co_await files.get_attributes(image_));
+      co_return Result<void>();
+    });
+    return attr;
+  }
+  void expect_nothing_rewritten() {
+    const auto blocks = bed_.ring().blocks().acknowledged();
+    pass();
+    EXPECT_EQ(bed_.ring().blocks().acknowledged(), blocks);
+  }
+
+  SpeedBed& bed() { return bed_; }
+  Ino dir() const { return dir_; }
+  Ino image() const { return image_; }
+
+ private:
+  SpeedBed bed_;
+  Rng rng_{1};
+  std::string contents_ = std::string(kImageMebibytes * kMebibyte, '-');
+  Ino dir_ = 0, image_ = 0;
+};
+
+TEST_F(Fragments, TheSecondPassTakesFewRequestsAndChangesNothing) {
+  const auto before = attributes();
+  EXPECT_LE(pass(), kOverwritesPerMebibyte + 8) << "the rewrites find their bytes in the cache";
+  const auto after = attributes();
+  EXPECT_LE(pass(), 2);
+  EXPECT_EQ(after.mtime(), before.mtime());
+  EXPECT_EQ(after.ctime(), before.ctime());
+  EXPECT_EQ(attributes().version(), after.version());
+}
+
+TEST_F(Fragments, BelowASnapshotStay) {
+  bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await take_snapshot(ring_client_of(files), dir(), "backup"));
+    co_return Result<void>();
+  });
+  expect_nothing_rewritten();
+}
+
+TEST_F(Fragments, OfAnImmutableFileStay) {
+  bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await files.set_attributes(image(), {.flags = kFlagImmutable}));
+    co_return Result<void>();
+  });
+  expect_nothing_rewritten();
+}
+
+TEST_F(Fragments, AreRewrittenWithoutUndoingTheWritesOfEitherMount) {
+  Visitor other(bed().ring());
+  for (auto* writer : {&other, &bed().mount()}) {
+    bed().run([&](FileSystem& files) { return read_image(files); });
+    SpeedBed::run(*writer, [&](FileSystem& files) { return overwrite(files, 1000); });
+    bed().wait(70s);
+  }
+  pass();
+  EXPECT_LE(pass(), 8);
+}
+
+TEST_F(Fragments, AreReadAhead) {
+  bed().remount();
+  std::size_t waits = 0;
+  bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY(const auto opened, co_await files.open(image(), 0, Access::read_only));
+    for (std::size_t at = 0; at < kImageMebibytes * kMebibyte; at += kRequest) {
+      const auto began = bed().now();
+      CO_TRY_VOID(co_await files.read(opened.handle, at, kRequest));
+      waits += bed().now() > began ? 1 : 0;
+      co_await files.client().runtime().sleep(20ms);
+    }
+    co_return Result<void>();
+  });
+  EXPECT_LE(waits, 4U);
+}
+
+}  // namespace
+}  // namespace chordfs

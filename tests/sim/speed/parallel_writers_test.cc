@@ -1,0 +1,98 @@
+// Programs of one mount that create files in different arcs keep their batches, and the order of their changes.
+#include <algorithm>
+#include <vector>
+
+#include "proto/base/at_once.h"
+#include "tests/sim/speed/bed.h"
+
+namespace chordfs {
+namespace {
+
+constexpr std::size_t kWriters = 16, kCreates = 8000;
+constexpr Duration kThinkTime = 100us;
+
+class ParallelWriters : public testing::TestWithParam<Duration> {
+ protected:
+  void SetUp() override {
+    for (std::size_t i = 0; i <= kWriters; ++i) homes_.push_back(bed_.make_directory(kRootIno, std::to_string(i)));
+    bed_.run([&](FileSystem& files) { return create(files, homes_.size(), 3 * homes_.size()); });
+    created_.clear();
+  }
+  awaitable<Result<void>> create_one(FileSystem& files, Ino home) {
+    const auto name = std::to_string(++names_);
+    CO_TRY_VOID(co_await files.make(home, name, {}, {}));
+    created_.emplace_back(home, name);
+    co_return Result<void>();
+  }
+  awaitable<Result<void>> create(FileSystem& files, std::size_t writers, std::size_t count) {
+    auto& runtime = files.client().runtime();
+    CO_TRY_VOID(co_await at_once(runtime, writers, writers, [&](std::size_t writer) -> awaitable<Result<void>> {
+      for (std::size_t i = 0; i < count / writers; ++i) {
+        CO_TRY_VOID(co_await create_one(files, homes_[writer]));
+        co_await runtime.sleep(kThinkTime);
+      }
+      co_return Result<void>();
+    }));
+    co_return co_await files.flush_journal();
+  }
+  void begin_to_create(std::size_t count) {
+    bed_.mount().begin(
+        [this, count](FileSystem& files) -> awaitable<void> { std::ignore = co_await create(files, kWriters, count); });
+    bed_.wait(1s);
+  }
+
+  SpeedBed& bed() { return bed_; }
+  Ino spare_home() const { return homes_.back(); }
+  const std::vector<std::pair<Ino, std::string>>& created() const { return created_; }
+
+ private:
+  SpeedBed bed_{{.arc_bits = 6, .disk = {.latency = {.sync = GetParam()}}}};
+  std::vector<Ino> homes_;
+  std::vector<std::pair<Ino, std::string>> created_;
+  std::size_t names_ = 0;
+};
+
+TEST_P(ParallelWriters, AreAsFastAsOneAndShareRequests) {
+  const auto began = bed().now();
+  bed().run([&](FileSystem& files) { return create(files, 1, kCreates / 2); });
+  const auto alone = 2 * (bed().now() - began);
+  const auto began_together = bed().now();
+  const auto requests =
+      bed().count("requests to arcs", [&](FileSystem& files) { return create(files, kWriters, kCreates); });
+  EXPECT_LE(requests / kCreates, 0.05);
+  EXPECT_LE(bed().now() - began_together, alone * 11 / 10);
+}
+
+TEST_P(ParallelWriters, LetALightUserGoFirst) {
+  begin_to_create(4 * kCreates);
+  Duration longest{};
+  bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
+    for (int i = 0; i < 10; ++i) {
+      const auto began = bed().now();
+      CO_TRY_VOID(co_await create_one(files, spare_home()));
+      longest = std::max(longest, bed().now() - began);
+      co_await files.client().runtime().sleep(70ms);
+    }
+    co_return Result<void>();
+  });
+  EXPECT_LE(longest, 30ms + 4 * GetParam()) << "one time slice, and not a round of 16";
+}
+
+TEST_P(ParallelWriters, LeaveAPrefixOfTheirChangesWhenTheMachineDies) {
+  begin_to_create(4 * kCreates);
+  bed().mount().die();
+  bed().remount();
+  std::vector<bool> exists;
+  bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
+    for (const auto& [home, name] : created()) exists.push_back((co_await files.lookup(home, name)).has_value());
+    co_return Result<void>();
+  });
+  EXPECT_TRUE(std::ranges::is_sorted(exists, std::greater()));
+  EXPECT_GT(std::ranges::count(exists, true), 1000);
+  EXPECT_LE(std::ranges::count(exists, false), 50ms / kThinkTime);
+}
+
+INSTANTIATE_TEST_SUITE_P(Syncs, ParallelWriters, testing::Values(Duration(1ms), Duration(10ms)));
+
+}  // namespace
+}  // namespace chordfs

@@ -1,0 +1,88 @@
+// Small requests are bounded by their bytes, so many are in flight at once. Small synced writes take one sync.
+#include "proto/base/at_once.h"
+#include "tests/sim/speed/bed.h"
+
+namespace chordfs {
+namespace {
+
+constexpr std::size_t kCallers = 48;
+
+/// Returns how long so many callers take together, as a multiple of what one takes alone.
+double slowdown(SpeedBed& bed, const std::function<awaitable<Result<void>>(FileSystem&, std::size_t)>& call) {
+  std::size_t next = 0;
+  const auto time_of = [&](std::size_t callers) {
+    const auto began = bed.now();
+    bed.run([&](FileSystem& files) {
+      return at_once(files.client().runtime(), callers, callers, [&](std::size_t) { return call(files, next++); });
+    });
+    return std::chrono::duration<double>(bed.now() - began);
+  };
+  time_of(kCallers);
+  const auto alone = time_of(1);
+  return time_of(kCallers) / alone;
+}
+
+TEST(Windows, SmallReadsDoNotWaitForEachOther) {
+  constexpr std::size_t kStride = 256U << 10;
+  SpeedBed bed;
+  Ino file = 0;
+  bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY(file, co_await make_file(files, kRootIno, "file", kCallers * kStride, 'x'));
+    co_return Result<void>();
+  });
+  bed.remount(kCacheBytesMin);
+  bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
+    std::vector<Handle> handles;
+    for (std::size_t i = 0; i <= kCallers; ++i) {
+      CO_TRY(const auto opened, co_await files.open(file));
+      handles.push_back(opened.handle);
+    }
+    CO_TRY_VOID(co_await files.read(handles.back(), kPageBytes, kPageBytes, Destination::program));
+    auto& runtime = files.client().runtime();
+    const auto before = runtime.counts().of(kBlocksAskedFor);
+    std::optional<std::uint64_t> in_flight;
+    CO_TRY_VOID(co_await at_once(runtime, kCallers, kCallers, [&](std::size_t i) -> awaitable<Result<void>> {
+      CO_TRY_VOID(co_await files.read(handles[i], i * kStride + 4 * kPageBytes, kPageBytes, Destination::program));
+      in_flight = in_flight.value_or(runtime.counts().of(kBlocksAskedFor) - before);
+      co_return Result<void>();
+    }));
+    EXPECT_EQ(in_flight, kCallers);
+    co_return Result<void>();
+  });
+}
+
+TEST(Windows, SmallPutsDoNotWaitForEachOther) {
+  SpeedBed bed({.arc_bits = 2, .disk = {.latency = {.sync = 20ms}}});
+  const auto dir = bed.make_directory(kRootIno, "dir");
+  const auto save = [&](FileSystem& files, std::size_t number) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await make_file(files, dir, std::to_string(number), 30'000, 'x'));
+    co_return co_await files.flush_journal();
+  };
+  EXPECT_LE(slowdown(bed, save), 2.5);
+}
+
+TEST(Syncs, ASyncedAppendTakesLessThanTwoOnEachNode) {
+  constexpr std::size_t kFirstBytes = 1U << 20, kRecordBytes = 32U << 10, kAppends = 100;
+  SpeedBed bed;
+  bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY(const auto log, co_await make_file(files, kRootIno, "log", kFirstBytes, 'x'));
+    CO_TRY(const auto opened, co_await files.open(log));
+    const auto syncs = bed.ring().disk(0).syncs();
+    const auto blocks = bed.ring().blocks().acknowledged();
+    std::string expected(kFirstBytes, 'x');
+    for (std::size_t i = 0; i < kAppends; ++i) {
+      const std::string record(kRecordBytes - 10'000 * (i % 2), static_cast<char>('a' + i % 26));
+      CO_TRY_VOID(co_await files.append(opened.handle, expected.size(), Bytes::copy(record)));
+      CO_TRY_VOID(co_await files.sync(opened.handle, log));
+      expected += record;
+    }
+    EXPECT_LE(bed.ring().disk(0).syncs() - syncs, 3 * kAppends / 2);
+    EXPECT_LE(bed.ring().blocks().acknowledged() - blocks, kAppends / 10);
+    CO_TRY(const auto contents, co_await contents_of(files, log));
+    EXPECT_TRUE(contents == expected);
+    co_return Result<void>();
+  });
+}
+
+}  // namespace
+}  // namespace chordfs
