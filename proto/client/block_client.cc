@@ -11,6 +11,7 @@
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/rpc/os/io_threads.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs {
@@ -275,7 +276,9 @@ awaitable<Result<BlockClient::Checked>> BlockClient::read(wire::GetBlock get, Ro
   Request request;
   auto& wanted = *request.header.mutable_get_block() = std::move(get);
   CO_TRY(auto reply, co_await call(request, wanted, std::move(route)));
-  if (crc32c(reply.payload.view()) != reply.header.block().crc())
+  std::uint32_t crc = 0;
+  co_await IoThreads::compute(reply.payload.size(), [&] { crc = crc32c(reply.payload.view()); });
+  if (crc != reply.header.block().crc())
     co_return Error{Errc::corrupt,
                     fmt::format("block {} of arc {} was corrupted in transit", hex(wanted.block()), wanted.arc())};
   co_return Checked{std::move(reply.payload), reply.header.block().crc(),

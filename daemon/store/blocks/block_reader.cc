@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "proto/rpc/os/io_threads.h"
+
 namespace chordfs {
 namespace {
 
@@ -25,7 +27,10 @@ awaitable<Result<BlockPart>> BlockReader::read(Volume& volume, BlockName name, s
                                                std::uint32_t offset, std::uint32_t length) {
   const auto range = pieces_around(block_length, offset, length);
   CO_TRY(const auto raw, co_await read_pieces(volume, name, block_length, range));
-  CO_TRY_VOID(verify_pieces(name, *raw.header, range, raw.data.view()));
+  Result<void> verified;
+  co_await IoThreads::compute(raw.data.size(),
+                              [&] { verified = verify_pieces(name, *raw.header, range, raw.data.view()); });
+  CO_TRY_VOID(std::move(verified));
   const auto end = std::min<std::size_t>(std::size_t{offset} + length, range.end);
   auto part = range.end == 0 ? Bytes() : raw.data.slice(offset - range.begin, end - offset);
   const auto crc = raw.header->crc_of(offset, offset + part.size());

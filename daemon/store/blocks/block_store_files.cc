@@ -7,6 +7,7 @@
 #include "daemon/store/blocks/block_store.h"
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
+#include "proto/rpc/os/io_threads.h"
 #include "proto/state/defects.h"
 #include "proto/wire/limits.h"
 
@@ -66,7 +67,9 @@ awaitable<Result<void>> BlockStore::to_the_end(awaitable<Result<void>> change) {
 
 awaitable<Result<void>> BlockStore::put(BlockName name, Part shard, Priority priority) {
   CO_TRY_VOID(check_id(name.id));
-  CO_TRY(auto header, BlockHeader::of(name, shard));
+  Result<BlockHeader> checked;
+  co_await IoThreads::compute(shard.bytes.size(), [&] { checked = BlockHeader::of(name, shard); });
+  CO_TRY(auto header, std::move(checked));
   if (priority == Priority::encode ? !disks_.has_space_to_convert() : header.length > disks_.left_below_limit())
     co_return Error{Errc::disk_full, "this node has reached its --capacity"};
   if (is_rate_limited(priority)) CO_TRY_VOID(co_await rate_limit_.take(header.length));

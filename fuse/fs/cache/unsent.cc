@@ -51,7 +51,7 @@ void Unsent::check_invariants() const {
 
 // ---- Dirty bytes ----
 
-void Unsent::write(std::uint64_t offset, std::string_view bytes) {
+void Unsent::write(std::uint64_t offset, std::string_view bytes, Bytes lent) {
   CHECK(!bytes.empty() && bytes.size() <= kWriteBlockBytes, "{} bytes", bytes.size());
   if (dirty_.empty()) dirty_owed_ = false;
   if (attributes_) attributes_->clear_mtime();
@@ -60,7 +60,7 @@ void Unsent::write(std::uint64_t offset, std::string_view bytes) {
   last_write_bytes_ = bytes.size();
   if (overwrite_in_place(offset, bytes)) return;
   cut_dirty(offset, offset + bytes.size());
-  append_or_add(offset, bytes);
+  append_or_add(offset, bytes, std::move(lent));
 }
 
 bool Unsent::overwrite_in_place(std::uint64_t offset, std::string_view bytes) {
@@ -68,7 +68,7 @@ bool Unsent::overwrite_in_place(std::uint64_t offset, std::string_view bytes) {
   if (at == dirty_.end() || at->first > offset) return false;
   auto within = offset - at->first;
   if (within > at->second.size() || bytes.size() > at->second.size() - within) return false;
-  at->second.replace(within, bytes.size(), bytes);
+  at->second.text().replace(within, bytes.size(), bytes);
   return true;
 }
 
@@ -81,7 +81,7 @@ void Unsent::cut_dirty(std::uint64_t from, std::uint64_t to) {
       ++at;
       continue;
     }
-    auto piece = std::move(at->second);
+    auto piece = std::move(at->second.text());
     at = dirty_.erase(at);
     dirty_bytes_ -= std::min(end, to) - std::max(start, from);
     if (end > to) at = dirty_.emplace(to, piece.substr(to - start)).first;
@@ -92,7 +92,7 @@ void Unsent::cut_dirty(std::uint64_t from, std::uint64_t to) {
   }
 }
 
-void Unsent::append_or_add(std::uint64_t offset, std::string_view bytes) {
+void Unsent::append_or_add(std::uint64_t offset, std::string_view bytes, Bytes lent) {
   dirty_bytes_ += bytes.size();
   auto at = at_or_before(dirty_, offset);
   const bool is_adjacent = at != dirty_.end() && at->first + at->second.size() == offset;
@@ -100,9 +100,16 @@ void Unsent::append_or_add(std::uint64_t offset, std::string_view bytes) {
   if (!is_adjacent || overflows) at = dirty_.try_emplace(offset).first;
   auto& piece = at->second;
   const auto size = piece.size() + bytes.size();
-  const bool is_growing = !piece.empty() || stream_bytes_ > kLongStreamBytes;
-  if (is_growing && size >= kGrowsLargeBytes && size <= block_bytes()) piece.reserve(block_bytes());
-  piece.append(bytes);
+  const bool is_long_stream = stream_bytes_ > kLongStreamBytes;
+  if (is_long_stream && !lent.empty()) {
+    REACHED("stream keeps its bytes in their memo");
+    piece.borrow(std::move(lent));
+  } else {
+    // A tail behind borrowed bytes is likely to stay short.
+    const bool is_growing = piece.size() == piece.tail().size() && (piece.size() > 0 || is_long_stream);
+    if (is_growing && size >= kGrowsLargeBytes && size <= block_bytes()) piece.tail().reserve(block_bytes());
+    piece.tail().append(bytes);
+  }
   full_ = full_ || overflows || is_full(piece);
 }
 
@@ -165,11 +172,11 @@ std::shared_ptr<Upload> Unsent::seal(Dirty::iterator first, Dirty::iterator last
   for (auto at = first; at != last; ++at) {
     dirty_bytes_ -= at->second.size();
     pieces.push_back({at->first, at->second.size(), upload, static_cast<std::uint32_t>(contents.size())});
-    if (!alone) contents.append(at->second);
+    if (!alone) contents.append(at->second.text());
   }
-  if (alone) contents = std::move(first->second);
-  CHECK(contents.size() <= kBlockBytesMax, "{} bytes", contents.size());
-  upload->contents = Bytes::take(std::move(contents));
+  upload->contents = alone ? std::move(first->second) : Rope(std::move(contents));
+  upload->contents.freeze();
+  CHECK(upload->contents.size() <= kBlockBytesMax, "{} bytes", upload->contents.size());
   dirty_.erase(first, last);
   for (auto& piece : pieces) add_sealed(std::move(piece));
   return upload;
@@ -322,15 +329,15 @@ std::vector<Unsent::Patch> Unsent::patches(std::uint64_t from, std::uint64_t to)
     const auto& piece = at->second;
     if (piece.end() <= from) continue;
     auto start = std::max(from, piece.offset);
-    patches.push_back({start, piece.bytes().slice(start - piece.offset, std::min(to, piece.end()) - start)});
+    patches.push_back({start, piece.upload->contents.slice(piece.block_offset + start - piece.offset,
+                                                           std::min(to, piece.end()) - start)});
   }
   for (auto at = at_or_before(dirty_, from); at != dirty_.end() && at->first < to; ++at) {
     auto end = at->first + at->second.size();
     if (end <= from) continue;
     auto start = std::max(from, at->first);
-    // Copied: the piece may change while the reader is waiting for what lies under it.
-    std::string_view piece = at->second;
-    patches.push_back({start, Bytes::copy(piece.substr(start - at->first, std::min(to, end) - start))});
+    // The slice stays as it is if the piece changes while the reader is waiting for what lies under it.
+    patches.push_back({start, at->second.slice(start - at->first, std::min(to, end) - start)});
   }
   return patches;
 }

@@ -14,6 +14,7 @@
 #include <string_view>
 #include <vector>
 
+#include "fuse/fs/cache/rope.h"
 #include "proto/base/bytes.h"
 #include "proto/base/range_set.h"
 #include "proto/base/result.h"
@@ -46,8 +47,8 @@ struct Upload {
 
   std::uint64_t number = 0;  ///< In the order of sealing.
   std::string block;         ///< Empty until it is known that a block is needed, and which one.
-  Bytes contents;
-  std::uint32_t crc = 0;  ///< CRC-32C of the contents; set together with `block`.
+  Rope contents;
+  KnownCrc crc;  ///< It is known, and the contents are in one piece, before the block is sent or named.
   State state = State::kept;
   std::optional<Error> error;        ///< Why the last attempt to store it failed.
   bool sent = false;                 ///< A commit named the block, or may have.
@@ -83,8 +84,8 @@ class Unsent {
   /// One past the last byte; 0 if there is none.
   std::uint64_t end() const;
 
-  /// At most kWriteBlockBytes, not empty.
-  void write(std::uint64_t offset, std::string_view bytes);
+  /// At most kWriteBlockBytes, not empty. If `lent` has the same bytes, a long stream keeps it instead of a copy.
+  void write(std::uint64_t offset, std::string_view bytes, Bytes lent = {});
   void set_stream_block_bytes(std::size_t bytes) { stream_block_bytes_ = bytes; }
   std::size_t last_write_bytes() const { return last_write_bytes_; }
   /// After a contended commit, scattered and small writes form smaller blocks for a while, so that a recall finds
@@ -138,17 +139,17 @@ class Unsent {
   void check_invariants() const;
 
  private:
-  using Dirty = std::map<std::uint64_t, std::string>;
+  using Dirty = std::map<std::uint64_t, Rope>;
   using Sealed = std::map<std::uint64_t, Piece>;
 
   std::size_t block_bytes() const;
   /// A write is never split, so a piece is also full if another write like the last would not fit into its block.
-  bool is_full(const std::string& piece) const {
+  bool is_full(const Rope& piece) const {
     return piece.size() >= block_bytes() || piece.size() + last_write_bytes_ > kBlockBytesMax;
   }
   bool overwrite_in_place(std::uint64_t offset, std::string_view bytes);
   void cut_dirty(std::uint64_t from, std::uint64_t to);
-  void append_or_add(std::uint64_t offset, std::string_view bytes);
+  void append_or_add(std::uint64_t offset, std::string_view bytes, Bytes lent);
   std::shared_ptr<Upload> seal(Dirty::iterator first, Dirty::iterator last);
   std::vector<std::shared_ptr<Upload>> seal_in_groups();
   void cut_sealed(std::uint64_t from, std::uint64_t to);
@@ -157,7 +158,7 @@ class Unsent {
   /// Nothing is owed any more for this range in place of uploads up to this number.
   void settle_replaced(RangeSet::Range range, std::uint64_t number_max);
 
-  Dirty dirty_;    ///< By offset; never empty strings, never overlapping.
+  Dirty dirty_;    ///< By offset; never empty, never overlapping.
   Sealed sealed_;  ///< By offset; never overlapping.
   std::uint64_t dirty_bytes_ = 0;
   std::uint64_t sealed_bytes_ = 0;

@@ -179,7 +179,7 @@ awaitable<Result<LooseCopy>> WriteBehind::copy_loose(std::shared_ptr<InodeState>
     contents += extent.data();
   }
   if (contents.empty()) co_return LooseCopy{};
-  upload->contents = Bytes::take(std::move(contents));
+  upload->contents = Rope(Bytes::take(std::move(contents)));
   copy.version = answer.inode().attr().version();
   co_return copy;
 }

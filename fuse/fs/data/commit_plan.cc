@@ -30,7 +30,8 @@ void add_extent(wire::Commit& commit, const Unsent::Piece& piece) {
   extent.set_block(piece.upload->block);
   extent.set_block_offset(piece.block_offset);
   extent.set_block_length(static_cast<std::uint32_t>(piece.upload->contents.size()));
-  extent.set_block_crc(piece.upload->crc);
+  CHECK(piece.upload->crc, "block {} is named before it has a checksum", hex(piece.upload->block));
+  extent.set_block_crc(*piece.upload->crc);
 }
 
 void add_attributes(wire::Commit& commit, const wire::SetAttr& set) {

@@ -6,9 +6,11 @@
 #include <boost/asio/this_coro.hpp>
 #include <map>
 #include <ranges>
+#include <tuple>
 
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
+#include "proto/rpc/os/io_threads.h"
 #include "proto/state/defects.h"
 #include "proto/wire/posix/inode_flags.h"
 
@@ -21,6 +23,16 @@ constexpr Duration kClosesWaitFor = 30s;
 constexpr Duration kLastPutWithin = 4 * kClientDeadline;
 /// Behind a longer queue a block might not be stored within kPendingWaitMax.
 constexpr std::size_t kQueuedBeforePendingMax = 4 * kBlocksInFlight * kPlacesPerLargePut;
+
+/// The simulator has no I/O threads, and takes their path by lowering this.
+TUNABLE(std::size_t, kIoThreadsForStreamsMin, 1, 0);
+TUNABLE(std::size_t, kLentBytesMin, 64U << 10, 512);
+
+std::pair<Rope, std::uint32_t> joined_with_crc(const Rope& contents) {
+  auto bytes = contents.join();
+  const auto crc = crc32c(bytes.view());
+  return {Rope(std::move(bytes)), crc};
+}
 
 std::size_t places_for(const Upload& upload) {
   return std::min(upload.contents.size() / kPutPlaceBytes + 1, kPlacesPerLargePut);
@@ -306,8 +318,10 @@ void WriteBehind::take(const std::shared_ptr<InodeState>& inode, std::uint64_t o
     for (std::size_t done = 0; done < bytes.size(); done += part_bytes) {
       const auto part = bytes.view().substr(done, part_bytes);
       head.mutable_written()->set_offset(offset + done);
-      inode->written.add(core_.memos.put(head, part));
-      inode->writing.write(offset + done, part, moment);
+      auto memo = core_.memos.put(head, part);
+      auto lent = memo && part.size() >= kLentBytesMin && has_io_threads() ? memo.lend() : Bytes();
+      inode->written.add(std::move(memo));
+      inode->writing.write(offset + done, part, moment, std::move(lent));
       std::ranges::move(inode->writing.seal_full(), std::back_inserter(full_blocks));
     }
     core_.outcomes.note(call);
@@ -365,9 +379,11 @@ void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::sha
   if (upload->block.empty()) {
     upload->hold = core_.client.hold_blocks();
     upload->block = core_.client.new_block(inode->ino);
-    upload->crc = crc32c(upload->contents.view());
     upload->unnamed = inode->writing.unnamed();
   }
+  // A commit may name a small block at once.
+  if (!upload->crc && (upload->contents.size() <= kPendingBytesMax || !has_io_threads()))
+    std::tie(upload->contents, upload->crc) = joined_with_crc(upload->contents);
   if (core_.tasks.stopping()) return;
   upload->state = Upload::State::storing;
   upload->error.reset();
@@ -377,12 +393,16 @@ void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::sha
   core_.tasks.spawn("store a block", store_block(inode, upload));
 }
 
+bool WriteBehind::has_io_threads() const {
+  return IoThreads::count_for(core_.runtime().executor()) >= kIoThreadsForStreamsMin;
+}
+
 /// If the holders of a block are full or down, those of another identifier may not be. A deleted identifier is refused
 /// for good.
 awaitable<Result<void>> WriteBehind::put(Ino ino, Upload& upload) {
   constexpr int kIdentifiersTried = 8;
   for (int tried = 1;; ++tried) {
-    const auto done = co_await core_.client.put_block(upload.block, upload.contents, upload.crc);
+    const auto done = co_await core_.client.put_block(upload.block, upload.contents.join(), upload.crc);
     const bool is_deleted = done.code() == Errc::stale;
     if ((!is_deleted && done.code() != Errc::disk_full && done.code() != Errc::unavailable) ||
         tried == kIdentifiersTried || upload.is_pending || !core_.client.may_name(upload.block))
@@ -411,6 +431,11 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
     }
     inode->stored.notify_all();
   });
+  if (!upload->crc) {
+    std::pair<Rope, std::uint32_t> joined;
+    co_await IoThreads::compute(upload->contents.size(), [&] { joined = joined_with_crc(upload->contents); });
+    std::tie(upload->contents, upload->crc) = std::move(joined);
+  }
   auto place = co_await places_.acquire(places);
   // The bytes were written over meanwhile: only this task still has the upload.
   if (upload.use_count() == 1) co_return;
@@ -451,7 +476,7 @@ std::shared_ptr<PendingBlocks> WriteBehind::store_behind(const std::shared_ptr<I
     store(inode, upload);
     if (upload->state == Upload::State::stored) continue;
     upload->is_pending = true;
-    pending->add(upload->block, upload->contents);
+    pending->add(upload->block, upload->contents.join());
   }
   core_.tasks.spawn("watch pending blocks", watch_pending(inode, uploads, pending));
   return pending;

@@ -138,6 +138,8 @@ class WriteBehind {
 
   // Blocks (write_behind.cc).
   void store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload);
+  /// Returns true if the bytes of large blocks are joined and checksummed off the event loop.
+  bool has_io_threads() const;
   awaitable<Result<void>> put(Ino ino, Upload& upload);
   awaitable<void> store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload);
   /// Gives up once no block at all was stored for the mount's timeout, counted from `since` at the earliest.

@@ -60,6 +60,14 @@ std::span<char> Memo::body() const {
   return slot_.subspan(sizeof(Label), label_of(slot_).body_bytes);
 }
 
+Bytes Memo::lend() const {
+  memos_->lent_.emplace(slot_.data(), false);
+  const std::shared_ptr<const void> loan(slot_.data(), [memos = memos_, slot = slot_](const void*) {
+    if (memos->lent_.extract(slot.data()).mapped()) memos->release(slot);
+  });
+  return Bytes::share(loan, body().data(), body().size());
+}
+
 memo::Head Memo::head() const {
   memo::Head head;
   CHECK(head.ParseFromArray(body().data() + body().size(), static_cast<int>(label_of(slot_).head_bytes)));
@@ -140,13 +148,20 @@ void Memos::commit() {
   if (watcher_) watcher_();
   publish(top_->counted, changes_);
   for (auto slot : ended_) {
-    if (without_room_.erase(slot.data()) > 0)
-      publish(top_->missing, top_->missing - 1);
+    if (const auto lent = lent_.find(slot.data()); lent != lent_.end())
+      lent->second = true;
     else
-      slots_->give(slot);
+      release(slot);
   }
   ended_.clear();
   if (watcher_) watcher_();
+}
+
+void Memos::release(Slots::Slot slot) {
+  if (without_room_.erase(slot.data()) > 0)
+    publish(top_->missing, top_->missing - 1);
+  else
+    slots_->give(slot);
 }
 
 }  // namespace chordfs::fs

@@ -21,6 +21,7 @@
 
 #include "fuse/fs/handoff/memo.pb.h"
 #include "fuse/fs/handoff/slots.h"
+#include "proto/base/bytes.h"
 
 namespace chordfs::fs {
 
@@ -43,6 +44,8 @@ class Memo {
   /// Aligned to eight bytes.
   std::span<char> body() const;
   std::string_view text() const { return {body().data(), body().size()}; }
+  /// Returns the body, which stays readable after the memo has ended. Call it once, and keep the result on this thread.
+  Bytes lend() const;
 
  private:
   friend class Memos;
@@ -108,6 +111,7 @@ class Memos {
   Memo begin(const memo::Head& head, std::size_t body_bytes);
   void end(Slots::Slot slot);
   void commit();
+  void release(Slots::Slot slot);
 
   Top* top_ = nullptr;
   std::optional<Slots> slots_;
@@ -115,6 +119,7 @@ class Memos {
   std::uint64_t changes_ = 0;
   int together_ = 0;
   std::vector<Slots::Slot> ended_;  ///< Not to be used again before their end counts.
+  std::map<char*, bool> lent_;      ///< True: the memo has ended, and the slot waits only for its borrower.
   std::function<void()> watcher_;
   std::map<memo::Head::KindCase, std::vector<Memo>> inherited_;
 };

@@ -8,6 +8,7 @@
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <charconv>
 #include <csignal>
@@ -84,6 +85,20 @@ asio::any_io_executor IoThreads::next() {
   const auto number = turn_++ % count_;
   while (threads_.size() <= number) threads_.push_back(std::make_unique<Thread>());
   return threads_[number]->context.get_executor();
+}
+
+std::size_t IoThreads::count_for(const asio::any_io_executor& executor) {
+  auto& context = asio::query(executor, asio::execution::context);
+  return asio::has_service<IoThreads>(context) ? asio::use_service<IoThreads>(context).count() : 0;
+}
+
+awaitable<void> IoThreads::compute(std::size_t bytes, std::function<void()> work) {
+  constexpr std::size_t kWorthAThreadBytes = 512U << 10;
+  if (bytes < kWorthAThreadBytes) co_return work();
+  const auto executor = co_await asio::this_coro::executor;
+  if (count_for(executor) == 0) co_return work();
+  const auto call = [](const std::function<void()>* function) -> awaitable<void> { co_return (*function)(); };
+  co_await run(asio::use_service<IoThreads>(asio::query(executor, asio::execution::context)).next(), call(&work));
 }
 
 awaitable<void> IoThreads::run(asio::any_io_executor thread, awaitable<void> work, std::function<void()> interrupt) {

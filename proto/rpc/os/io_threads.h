@@ -1,5 +1,5 @@
 #pragma once
-// IoThreads take encryption and large copies off the event loop, which keeps all protocol state to itself.
+// IoThreads take encryption, checksums and large copies off the event loop, which keeps all protocol state to itself.
 // Owner: the io_context of the Runtime, of which they are a service. Thread: the Runtime's.
 // A thread starts when it first gets work, so a process that forks before it moves data has none.
 
@@ -52,6 +52,11 @@ class IoThreads final : public asio::execution_context::service {
   /// Runs `work` on `thread`, and returns only after it has ended, because it may use the caller's memory. If the
   /// caller is cancelled meanwhile, `interrupt` is called on the event loop.
   static awaitable<void> run(asio::any_io_executor thread, awaitable<void> work, std::function<void()> interrupt = {});
+
+  /// Returns 0 also where there is no real transport, as in the simulator.
+  static std::size_t count_for(const asio::any_io_executor& executor);
+  /// Runs a computation over so many bytes on one of the threads if that pays, and otherwise at once.
+  static awaitable<void> compute(std::size_t bytes, std::function<void()> work);
 
  private:
   struct Thread;

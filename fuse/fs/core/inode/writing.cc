@@ -14,10 +14,10 @@ void Writing::begin_change(Time now) {
   first_unsent_ = last_change_;
 }
 
-void Writing::write(std::uint64_t offset, std::string_view bytes, Moment at) {
+void Writing::write(std::uint64_t offset, std::string_view bytes, Moment at, Bytes lent) {
   begin_change(at.now);
   written_at_ = changed_at_ = at.wall;
-  unsent_.write(offset, bytes);
+  unsent_.write(offset, bytes, std::move(lent));
 }
 
 void Writing::set(const wire::SetAttr& attributes, Moment at) {

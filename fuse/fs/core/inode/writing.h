@@ -42,7 +42,7 @@ class Writing {
   bool was_flushed(std::uint64_t first, std::uint64_t last) const { return first > dropped_ && last <= flushed_; }
 
   /// At most kWriteBlockBytes, not empty.
-  void write(std::uint64_t offset, std::string_view bytes, Moment at);
+  void write(std::uint64_t offset, std::string_view bytes, Moment at, Bytes lent = {});
   /// Mode, owner and times, with those that are to be set to now filled in.
   void set(const wire::SetAttr& attributes, Moment at);
   /// As those of Unsent.
