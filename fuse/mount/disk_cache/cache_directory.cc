@@ -46,10 +46,11 @@ off_t crc_offset(const fs::BlockRange& range) {
   return off_t{range.block_length} + off_t{range.from / kChunkBytes} * kCrcBytes;
 }
 
+/// None is 0, or a hole in the file could pass for a chunk of zeros with its checksum.
 std::string crcs_of(std::string_view bytes, const fs::BlockRange& range, std::uint32_t seed) {
   std::string crcs;
   for (std::uint32_t done = 0; done < range.length; done += kChunkBytes)
-    append_u32(crcs, crc32c(bytes.substr(done, kChunkBytes), seed + range.from + done));
+    append_u32(crcs, std::max(crc32c(bytes.substr(done, kChunkBytes), seed + range.from + done), 1U));
   return crcs;
 }
 

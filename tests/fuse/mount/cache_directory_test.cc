@@ -96,6 +96,23 @@ TEST_F(CacheDirectoryTest, DamageAnywhereIsAMissUntilTheBlockIsStoredAgain) {
   EXPECT_FALSE(has(block(1)));
 }
 
+TEST_F(CacheDirectoryTest, AHoleIsAMissAlsoWhereZerosHaveTheChecksumZero) {
+  constexpr std::uint32_t kUnluckySeed = 0x13d67d0a, kLongBlock = 1U << 31;
+  ASSERT_EQ(crc32c(std::string(kChunk, '\0'), kUnluckySeed), 0U);
+  fs::BlockRange hole{"1", kLongBlock, 0, 1, kChunk};
+  while (hole.from % kChunk != 0 || hole.from >= kLongBlock - kChunk) {
+    std::string key = "ring1";
+    append_u32(key, hole.block_length);
+    append_u32(key, ++hole.block_crc);
+    hole.from = kUnluckySeed - crc32c(key);
+  }
+  auto next = hole;
+  next.from += kChunk;
+  store(next);
+  EXPECT_TRUE(has(next));
+  EXPECT_FALSE(has(hole));
+}
+
 TEST_F(CacheDirectoryTest, TheFileOfAnotherBlockIsAMiss) {
   store(block(1));
   store(block(2));
