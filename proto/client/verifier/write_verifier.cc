@@ -8,6 +8,13 @@
 
 namespace chordfs {
 
+namespace {
+/// No program misses a compaction, and one that only reads may have caused it.
+bool only_moves_data(const wire::Commit& commit) {
+  return commit.copies() > 0 && std::cmp_equal(commit.copies(), commit.extents_size()) && commit.size_at_least() == 0;
+}
+}  // namespace
+
 void WriteVerifier::prepare(ArcNumber arc, wire::Request& request) const {
   auto& verify = *request.mutable_verify();
   verify.clear_seen();
@@ -23,6 +30,7 @@ void WriteVerifier::prepare(ArcNumber arc, wire::Request& request) const {
 WriteVerifier::Write WriteVerifier::write_of(std::uint64_t index, const wire::Part& change) {
   Write write{.index = index, .changed = {}, .written = {}};
   for (const auto& step : change.steps()) {
+    if (only_moves_data(step.commit())) continue;
     if (const auto ino = changed_inode(step); ino != 0) write.changed.push_back(ino);
     if (step.has_insert()) write.changed.push_back(step.insert().ino());
     if (step.has_commit()) write.written.push_back(step.commit().ino());
