@@ -41,7 +41,7 @@ inline constexpr std::size_t kVersionCost = 150;
 inline constexpr std::size_t kDirectoryCost = 220;
 inline constexpr std::size_t kExtentCost = 260;
 inline constexpr std::size_t kPieceCost = 400;
-inline constexpr std::size_t kFetchBytesMin = 4U << 20, kFetchBytesMax = 256U << 20;
+inline constexpr std::size_t kFetchBytesMin = 8U << 20, kFetchBytesMax = 256U << 20;
 inline constexpr std::size_t kBlocksInFlight = 8, kBlocksInFlightMax = 32;
 inline constexpr std::size_t kBlocksQueuedMax = 256;
 
@@ -60,7 +60,7 @@ inline CacheSizes::CacheSizes(std::uint64_t all) {
   commit_bytes = dirty_bytes / 2;
   blocks_queued = std::clamp<std::size_t>(dirty_bytes >> 20, 8, kBlocksQueuedMax);
   // So much for reads, and as much for reading ahead, may be in memory beside the blocks that are kept.
-  fetch_bytes = std::clamp(block_bytes / 3, kFetchBytesMin, kFetchBytesMax);
+  fetch_bytes = std::clamp(block_bytes / 3 * 2, kFetchBytesMin, kFetchBytesMax);
   // The windows grow from the default size of the cache on.
   const auto scale = std::max<std::uint64_t>(all / kCacheBytesDefault, 1);
   window_bytes = kReadAheadBytesMax * std::min<std::uint64_t>(scale, 8);

@@ -15,6 +15,7 @@ namespace {
 constexpr Duration kCheckTimeoutEvery = 100ms;
 /// Such parts of blocks are cached for reads that bypass the page cache.
 constexpr std::size_t kKeptPartBytesMax = 64U << 10;
+TUNABLE(std::size_t, kQueuedPrefetchesMax, 4096, 2);
 
 /// Even the smallest request takes a node's thread and a seek.
 std::size_t fetch_cost(const BlockRange& range) {
@@ -46,7 +47,8 @@ awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint6
   auto advice = file->ahead.read(range.from, range.to, inode->attr.size(), core_.sizes.ahead_bytes(streams));
   if (file->ahead.is_streaming()) streams_.note_read(file->handle, now);
   // For small reads, a round trip each would cost more than a block that is evicted and fetched again.
-  if (size >= kLargeReadBytes) range.whole_bytes_max = core_.sizes.whole_block_bytes(streams);
+  range.is_large = size >= kLargeReadBytes;
+  if (range.is_large) range.whole_bytes_max = core_.sizes.whole_block_bytes(streams);
   range.whole_blocks = advice.whole_blocks;
   range.is_direct = to == Destination::program;
   range.once = advice.whole_blocks && file_size > core_.sizes.block_bytes;
@@ -292,7 +294,11 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
     shared = &whole;
   else if (!part.is_whole() && is_expected(part))
     shared = &part;
-  const auto place = co_await fetching_.acquire(fetch_cost(shared != nullptr ? *shared : wanted));
+  // Reads that join a fetch take no place, or one unavailable block would hold up those of all others.
+  const auto joins = [&] { return shared != nullptr && cache_.expected(*shared); };
+  Semaphore::Hold place;
+  if (!joins()) place = co_await fetching_.acquire(fetch_cost(shared != nullptr ? *shared : wanted));
+  if (joins()) place = {};
   if (shared != nullptr) {
     queued_.erase(key_of(*shared));
     CO_TRY(const auto bytes, co_await cache_.fetch(*shared));
@@ -320,13 +326,15 @@ awaitable<void> Reader::read_ahead(std::shared_ptr<InodeState> inode, Range rang
   for (const auto& what : fetches) {
     if (what.whole)
       prefetch(block_range(what.extent).whole());
-    else if (!what.extent.block().empty() && what.extent.length() <= range.whole_bytes_max)
+    else if (range.is_large && !what.extent.block().empty() && what.extent.length() <= range.whole_bytes_max)
       prefetch(block_range(what.extent));
   }
 }
 
 bool Reader::prefetch(const BlockRange& range) {
-  if (cache_.expected(range) || cache_.expected(range.whole()) || !queued_.insert(key_of(range)).second) return false;
+  if (queued_.size() >= kQueuedPrefetchesMax || cache_.expected(range) || cache_.expected(range.whole()) ||
+      !queued_.insert(key_of(range)).second)
+    return false;
   core_.tasks.spawn("fetch ahead", fetch_ahead(range));
   return true;
 }

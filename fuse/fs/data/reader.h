@@ -46,9 +46,10 @@ class Reader {
     std::uint64_t whole_bytes_max = kBlockBytesMax;  ///< Of a larger block only the wanted part is fetched.
     bool is_rest = false;                            ///< It follows a piece of the map that the same read has used.
     bool is_direct = false;                          ///< The page cache will not keep these bytes.
+    bool is_large = false;  ///< A few small reads in order are not worth hundreds of requests for fragments.
 
     Range with_bounds(std::uint64_t begin, std::uint64_t end) const {
-      return {begin, end, whole_blocks, once, whole_bytes_max, false, is_direct};
+      return {begin, end, whole_blocks, once, whole_bytes_max, false, is_direct, is_large};
     }
   };
   /// A part of a block that is a part of the file.

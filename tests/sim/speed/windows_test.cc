@@ -1,4 +1,5 @@
 // Small requests are bounded by their bytes, so many are in flight at once. Small synced writes take one sync.
+#include "fuse/fs/cache/disk_cache.h"
 #include "proto/base/at_once.h"
 #include "tests/sim/speed/bed.h"
 
@@ -48,6 +49,39 @@ TEST(Windows, SmallReadsDoNotWaitForEachOther) {
     }));
     EXPECT_EQ(in_flight, kCallers);
     co_return Result<void>();
+  });
+}
+
+TEST(Windows, ReadsThatWaitForOneBlockHoldUpNoOthers) {
+  SpeedBed bed;
+  std::vector<Ino> inodes;
+  bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
+    for (const auto* name : {"stuck", "other"}) {
+      CO_TRY(inodes.emplace_back(), co_await make_file(files, kRootIno, name, 1U << 20, 'x'));
+    }
+    co_return Result<void>();
+  });
+  bed.remount(kCacheBytesMin);
+  /// The first block that is asked for takes a minute.
+  struct Stalling final : fs::DiskCache {
+    explicit Stalling(Runtime& mount) : runtime(mount) {}
+    awaitable<std::optional<Bytes>> read(fs::BlockRange /*range*/) override {
+      if (reads++ == 0) co_await runtime.sleep(1min);
+      co_return std::nullopt;
+    }
+    void write(fs::BlockRange /*range*/, Bytes /*bytes*/) override {}
+    Runtime& runtime;
+    int reads = 0;
+  } disk(bed.mount().host().runtime());
+  const auto began = bed.now();
+  bed.run([&](FileSystem& files) {
+    files.use_disk_cache(disk);
+    return at_once(disk.runtime, kCallers, kCallers, [&](std::size_t i) -> awaitable<Result<void>> {
+      if (i == 0) co_await disk.runtime.sleep(1s);
+      CO_TRY_VOID(co_await contents_of(files, inodes[i == 0 ? 1 : 0]));
+      EXPECT_TRUE(i > 0 || bed.now() - began < 2s);
+      co_return Result<void>();
+    });
   });
 }
 
