@@ -42,6 +42,8 @@ class Compactor {
   /// Copies what the range has in blocks into new ones, in the order of the file. Returns false if the file has changed
   /// so often that some of it was left.
   awaitable<Result<bool>> rewrite_range(Ino ino, RangeSet::Range range);
+  /// Returns the first page of the map of these bytes.
+  awaitable<Result<wire::QueryAnswer>> read_map(Ino ino, std::uint64_t from, std::uint64_t to);
 
  private:
   struct Count {
@@ -55,7 +57,6 @@ class Compactor {
   awaitable<void> run(Ino ino);
   awaitable<void> retry(Ino ino, Count failed);
   awaitable<Result<void>> compact(Ino ino, std::uint64_t slack);
-  awaitable<Result<wire::QueryAnswer>> read_map(Ino ino, std::uint64_t from, std::uint64_t to);
   awaitable<Result<std::set<std::string>>> choose_victims(Ino ino, std::uint64_t slack);
   /// Null `victims` stand for all blocks.
   awaitable<Result<bool>> rewrite_blocks(Ino ino, RangeSet::Range range, const std::set<std::string>* victims);

@@ -3,7 +3,8 @@
 // image is after random overwrites. Each extent is a request, and a seek on a rotating disk.
 //
 // It leaves a file alone if a snapshot or a mirror covers it, because these would store and send the copy as new data,
-// and while another mount changes it, because each rewrite ends the other mounts' caches of the file.
+// and while another mount changes it, because each rewrite ends the other mounts' caches of the file. It also leaves a
+// ring alone that is short of space, where a put would purge the trash.
 //
 // Owner: FileSystem. Thread: the Runtime's. Errors stay inside: the next pass tries again.
 // Limits: one range at a time; kFilesMax files wait, each with up to kRunsMax separate runs of ranges.
@@ -34,17 +35,22 @@ class Defragmenter {
 
   struct File {
     RangeSet ranges;
-    std::weak_ptr<const InodeState> inode;
-    std::uint64_t generation = 0;
+    std::int64_t ctime = 0;  ///< A rewrite keeps it, so it shows other changes.
+    std::uint64_t rewritten = 0;
+    int conflicts = 0;  ///< So many rewrites in a row have met another change of the map.
   };
 
   awaitable<void> run();
-  /// Returns false if the rest of the file is to be left alone for a while.
-  awaitable<Result<bool>> defragment(Ino ino, RangeSet::Range range);
+  /// Works on the first range. Returns false if the file is to be left alone for a while.
+  awaitable<Result<bool>> defragment(Ino ino, File& file);
+  awaitable<void> finish(Ino ino);
+  awaitable<Result<bool>> may_rewrite(wire::Attr attr);
+  awaitable<Result<bool>> has_spare_space();
 
   Core& core_;
   Compactor& compactor_;
   bool is_enabled_ = false, is_running_ = false;
+  Time space_checked_at_ = Time::min();
   std::map<Ino, File> files_;
   Lru<Ino, Time> skipped_until_{kFilesMax};
 };

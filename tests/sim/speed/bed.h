@@ -15,6 +15,7 @@ namespace chordfs {
 class SpeedBed {
  public:
   explicit SpeedBed(RingWorldOptions options = {.arc_bits = 6}) : ring_(std::move(options)) {
+    if (ring_.options().relaxed) ring_.stop_watching_arcs();
     found_calmly(ring_, 3);
     remount();
   }

@@ -10,6 +10,7 @@ constexpr std::size_t kMebibyte = 1U << 20, kImageMebibytes = 16, kRequest = 256
 
 class Fragments : public testing::Test {
  protected:
+  explicit Fragments(RingWorldOptions options = {.arc_bits = 6}) : bed_(std::move(options)) {}
   void SetUp() override {
     dir_ = bed_.make_directory(kRootIno, "images");
     bed_.run([&](FileSystem& files) -> awaitable<Result<void>> {
@@ -106,6 +107,47 @@ TEST_F(Fragments, OfAnImmutableFileStay) {
     co_return Result<void>();
   });
   expect_nothing_rewritten();
+}
+
+TEST_F(Fragments, OfAFileWithTwoNamesStay) {
+  bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await files.link(image(), kRootIno, "other"));
+    co_return Result<void>();
+  });
+  expect_nothing_rewritten();
+}
+
+TEST_F(Fragments, StayWhileANodeIsShortOfSpace) {
+  auto& disk = bed().ring().disk(1);
+  const auto space = bed().ring().world().run(disk.space());
+  disk.options().capacity_bytes = (space->total - space->free) * 6 / 5;
+  bed().wait(10s);
+  expect_nothing_rewritten();
+}
+
+class RelaxedFragments : public Fragments {
+ protected:
+  RelaxedFragments() : Fragments({.arc_bits = 0, .replicas = 1, .relaxed = true}) {}
+};
+
+TEST_F(RelaxedFragments, ARewriteThatAPowerCutUndoesIsNoLoss) {
+  auto& ring = bed().ring();
+  const auto last_block = ring.blocks().acknowledged() + kImageMebibytes / 2;
+  bed().run([&](FileSystem& files) { return read_image(files); });
+  ASSERT_TRUE(ring.world().run_until([&] { return ring.blocks().acknowledged() >= last_block; }, 10s));
+  bed().wait(10ms);
+  const auto rewritten = attributes().version();
+  for (RingWorld::Index node = 0; node < ring.node_count(); ++node) {
+    const auto restore = ring.disk(node).save_first();
+    ring.host(node).power_off();
+    restore();
+  }
+  bed().wait(100ms);
+  for (RingWorld::Index node = 0; node < ring.node_count(); ++node) ring.restart(node);
+  bed().wait(10s);
+  ASSERT_LT(attributes().version(), rewritten);
+  bed().run([](FileSystem& files) { return files.sync_all(); });
+  pass();
 }
 
 TEST_F(Fragments, AreRewrittenWithoutUndoingTheWritesOfEitherMount) {
