@@ -39,7 +39,7 @@ void ArcScheduler::add_caller(ArcNumber arc) {
   flow.virtual_time = std::max(flow.virtual_time, virtual_time_ - kBatchEvery);
   if (turn_) return;
   turn_ = Turn{arc};
-  check_later();
+  if (!timer_) check_later();
 }
 
 void ArcScheduler::remove_caller(ArcNumber arc) {
@@ -56,12 +56,16 @@ void ArcScheduler::note_admitted(ArcNumber arc) {
 void ArcScheduler::check_later() {
   timer_ = runtime_.schedule(runtime_.now() + kJournalIdleAfter, [this] {
     timer_.reset();
-    check_turn();
+    check_turn(false);
     if (turn_) check_later();
   });
 }
 
-void ArcScheduler::check_turn() {
+void ArcScheduler::note_batch_sent(ArcNumber arc) {
+  if (turn_ && turn_->arc == arc) check_turn(true);
+}
+
+void ArcScheduler::check_turn(bool has_sent_batch) {
   if (!turn_) return;
   const auto turn = *turn_;
   const auto now = runtime_.now();
@@ -79,7 +83,8 @@ void ArcScheduler::check_turn() {
   // The one that waits may be the same program, which has gone on to another arc.
   if (waiting == 0 || (waiting == 1 && is_idle)) return end_contention();
   const auto began = turn.first_admitted.value_or(now);
-  if (!is_idle && now < began + std::clamp(kRoundTime / waiting, kSliceMin, kBatchEvery)) return;
+  const auto slice = std::clamp(kRoundTime / waiting, kSliceMin, kBatchEvery);
+  if (!is_idle && now < began + (has_sent_batch ? slice / 2 : slice)) return;
   REACHED("arcs take turns at the journal");
   current.virtual_time += std::max(turn.last_admitted, began) - began + kJournalIdleAfter;
   virtual_time_ = std::max(virtual_time_, next->second.virtual_time);

@@ -37,6 +37,8 @@ class ArcScheduler {
   }
   bool has_turn(ArcNumber arc) const { return !turn_ || turn_->arc == arc || is_stalled_(arc); }
   awaitable<void> wait_for_turn(ArcNumber arc);
+  /// The rest of a slice would need a commit of its own, so a turn that is half over ends with its batch.
+  void note_batch_sent(ArcNumber arc);
 
  private:
   struct Flow {
@@ -53,7 +55,7 @@ class ArcScheduler {
   void remove_caller(ArcNumber arc);
   void note_admitted(ArcNumber arc);
   void check_later();
-  void check_turn();
+  void check_turn(bool has_sent_batch);
   void end_contention();
 
   Runtime& runtime_;

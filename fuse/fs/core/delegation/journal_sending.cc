@@ -143,6 +143,7 @@ awaitable<void> Journal::send(ArcNumber arc) {
     const auto bytes = queue.changes.front().bytes + bytes_with_blocks - queue.bytes;
     const auto sent_at = runtime.now();
     backlog_.note_sending(queue.changes.front().position);
+    if (queue.changes.size() == 1) scheduler_.note_batch_sent(arc);
     const auto answer = co_await send_first(queue);
     queue.stalled = false;
     queue.timeouts = 0;
