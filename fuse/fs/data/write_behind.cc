@@ -369,7 +369,8 @@ void WriteBehind::taken(const std::shared_ptr<InodeState>& inode) {
 
 // ---- Blocks ----
 
-void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload) {
+void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload,
+                        bool may_wait) {
   if (upload->state == Upload::State::storing) return;
   if (!upload->block.empty() && !core_.client.may_name(upload->block)) {
     upload->state = Upload::State::kept;
@@ -390,7 +391,7 @@ void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::sha
   note_slow_uploads();
   ++under_way_;
   places_wanted_ += places_for(*upload);
-  core_.tasks.spawn("store a block", store_block(inode, upload));
+  core_.tasks.spawn("store a block", store_block(inode, upload, may_wait));
 }
 
 bool WriteBehind::has_io_threads() const {
@@ -414,7 +415,8 @@ awaitable<Result<void>> WriteBehind::put(Ino ino, Upload& upload) {
   }
 }
 
-awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload) {
+awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload,
+                                         bool may_wait) {
   const auto ticket = window_.begin(upload->contents.size(), core_.runtime().now());
   inode->progress.upload_begins(ticket.queued);
   const auto places = places_for(*upload);
@@ -436,6 +438,7 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
     co_await IoThreads::compute(upload->contents.size(), [&] { joined = joined_with_crc(upload->contents); });
     std::tie(upload->contents, upload->crc) = std::move(joined);
   }
+  if (may_wait && places < kPlacesPerLargePut) co_await plug_.wait(core_.runtime());
   auto place = co_await places_.acquire(places);
   // The bytes were written over meanwhile: only this task still has the upload.
   if (upload.use_count() == 1) co_return;
@@ -472,8 +475,10 @@ std::shared_ptr<PendingBlocks> WriteBehind::store_behind(const std::shared_ptr<I
     return nullptr;
   REACHED("close does not wait for its blocks");
   auto pending = std::make_shared<PendingBlocks>();
+  // More files are likely to follow, and no sync has come between the last two.
+  const bool is_burst = core_.delegations.journal().is_dirty(std::exchange(last_pending_, inode->ino));
   for (const auto& upload : uploads) {
-    store(inode, upload);
+    store(inode, upload, is_burst);
     if (upload->state == Upload::State::stored) continue;
     upload->is_pending = true;
     pending->add(upload->block, upload->contents.join());

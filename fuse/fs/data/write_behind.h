@@ -17,6 +17,7 @@
 #include "fuse/fs/core/inode/open_file.h"
 #include "fuse/fs/data/commit_plan.h"
 #include "fuse/fs/data/compactor.h"
+#include "fuse/fs/data/put_plug.h"
 #include "fuse/fs/data/upload_window.h"
 #include "proto/base/tunable.h"
 
@@ -137,11 +138,11 @@ class WriteBehind {
   void withdraw(InodeState& inode, WaitingWrites::Write& write, const Error& why);
 
   // Blocks (write_behind.cc).
-  void store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload);
+  void store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload, bool may_wait = false);
   /// Returns true if the bytes of large blocks are joined and checksummed off the event loop.
   bool has_io_threads() const;
   awaitable<Result<void>> put(Ino ino, Upload& upload);
-  awaitable<void> store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload);
+  awaitable<void> store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload, bool may_wait);
   /// Gives up once no block at all was stored for the mount's timeout, counted from `since` at the earliest.
   awaitable<Result<void>> stored(std::shared_ptr<InodeState> inode, std::vector<std::shared_ptr<Upload>> uploads,
                                  Time since);
@@ -185,6 +186,8 @@ class WriteBehind {
   Compactor compactor_{core_};
   std::function<void(std::shared_ptr<InodeState>)> on_contended_;
   Semaphore places_{core_.sizes.puts * kPlacesPerLargePut};
+  PutPlug plug_;
+  Ino last_pending_ = 0;  ///< This file was the last whose close did not wait for its blocks.
   UploadWindow window_;
   std::multimap<Time, Ino> waiting_pages_;  ///< Writes from mappings that wait for room, by their arrival.
   std::uint64_t slow_upload_waits_ = 0;
