@@ -17,7 +17,7 @@ class PrefetchBudget {
   explicit PrefetchBudget(std::uint64_t bytes)
       : capacity_(static_cast<std::int64_t>(bytes)), tokens_(capacity_), unread_(bytes / kFileBytesMin + 1) {}
 
-  /// Returns how many bytes may be prefetched now. Less than a small page is not worth a request.
+  /// Returns how many bytes may be prefetched now. A page with few contents would cost more than it saves.
   std::uint64_t available() const {
     return tokens_ < std::min(kPageBytesMin, capacity_ / 2) ? 0 : static_cast<std::uint64_t>(tokens_);
   }
@@ -36,8 +36,8 @@ class PrefetchBudget {
   void note_read(std::uint64_t bytes) { add(bytes / kProbeDivisor); }
 
  private:
-  static constexpr std::int64_t kPageBytesMin = 64 << 10;
-  static constexpr std::uint64_t kBonusDivisor = 4, kProbeDivisor = 32;
+  static constexpr std::int64_t kPageBytesMin = 256 << 10;
+  static constexpr std::uint64_t kBonusDivisor = 4, kProbeDivisor = 16;
   /// This bounds the memory of `unread_` to a small part of the budget.
   static constexpr std::uint64_t kFileBytesMin = 1024;
 

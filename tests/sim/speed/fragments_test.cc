@@ -1,4 +1,6 @@
 // A file that was overwritten at random is rewritten when it is read in order, unless that would cost others.
+#include <algorithm>
+
 #include "proto/snapshots/catalog.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "tests/sim/speed/bed.h"
@@ -118,10 +120,15 @@ TEST_F(Fragments, OfAFileWithTwoNamesStay) {
 }
 
 TEST_F(Fragments, StayWhileANodeIsShortOfSpace) {
-  auto& disk = bed().ring().disk(1);
-  const auto space = bed().ring().world().run(disk.space());
-  disk.options().capacity_bytes = (space->total - space->free) * 6 / 5;
-  bed().wait(10s);
+  bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
+    auto& capacity = bed().ring().disk(1).options().capacity_bytes;
+    for (capacity = 400 * kMebibyte;; capacity = capacity * 9 / 10) {
+      co_await files.client().runtime().sleep(2s);
+      CO_TRY(const auto statuses, co_await files.client().walk());
+      if (std::ranges::any_of(statuses, [](const auto& node) { return node.disk_free() < node.disk_total() / 5; }))
+        co_return Result<void>();
+    }
+  });
   expect_nothing_rewritten();
 }
 

@@ -1,5 +1,6 @@
 // Programs of one mount that create files in different arcs keep their batches, and the order of their changes.
 #include <algorithm>
+#include <set>
 #include <vector>
 
 #include "proto/base/at_once.h"
@@ -14,7 +15,11 @@ constexpr Duration kThinkTime = 100us;
 class ParallelWriters : public testing::TestWithParam<Duration> {
  protected:
   void SetUp() override {
-    for (std::size_t i = 0; i <= kWriters; ++i) homes_.push_back(bed_.make_directory(kRootIno, std::to_string(i)));
+    std::set<ArcNumber> arcs;
+    while (homes_.size() <= kWriters) {
+      const auto home = bed_.make_directory(kRootIno, std::to_string(++names_));
+      if (arcs.insert(bed_.ring().map().arc_of(Id::from_top(home))).second) homes_.push_back(home);
+    }
     bed_.run([&](FileSystem& files) { return create(files, homes_.size(), 3 * homes_.size()); });
     created_.clear();
   }

@@ -75,7 +75,8 @@ TEST_P(ShuffledReads, FetchLittleThatIsNotReadAndLeavePrefetchingToALaterWalk) {
   const auto fresh = read(listed());
   remount();
   EXPECT_LE(read(shuffled()).bytes_per_byte, GetParam().bytes_per_byte_max);
-  EXPECT_LE(read(listed()).waits_per_file, fresh.waits_per_file + (1 - fresh.waits_per_file) / 2) << fresh.waits_per_file;
+  read(listed());
+  EXPECT_LE(read(listed()).waits_per_file, fresh.waits_per_file + 0.1) << "prefetching has resumed";
 }
 
 INSTANTIATE_TEST_SUITE_P(Sets, ShuffledReads,

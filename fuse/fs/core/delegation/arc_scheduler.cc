@@ -4,12 +4,15 @@
 
 #include "fuse/fs/core/delegation/backlog.h"
 #include "proto/base/reached.h"
+#include "proto/base/tunable.h"
 
 namespace chordfs::fs {
 namespace {
 
 /// Slices shrink so that all waiting arcs get a turn within this time.
 constexpr Duration kRoundTime = 400ms, kSliceMin = 4ms;
+/// A slice is at most so much of the time in which a batch fills.
+TUNABLE(int, kSlicePercent, 100, 0);
 
 }  // namespace
 
@@ -80,11 +83,13 @@ void ArcScheduler::check_turn(bool has_sent_batch) {
   }
   auto& current = flows_.at(turn.arc);
   const bool is_idle = is_stalled || (current.callers == 0 && now >= turn.last_admitted + kJournalIdleAfter);
-  // The one that waits may be the same program, which has gone on to another arc.
-  if (waiting == 0 || (waiting == 1 && is_idle)) return end_contention();
+  if (waiting == 0) return end_contention();
   const auto began = turn.first_admitted.value_or(now);
-  const auto slice = std::clamp(kRoundTime / waiting, kSliceMin, kBatchEvery);
-  if (!is_idle && now < began + (has_sent_batch ? slice / 2 : slice)) return;
+  const auto slice = std::min(std::max(kRoundTime / waiting, kSliceMin), kBatchEvery * kSlicePercent / 100);
+  const bool is_used_up = now >= began + (has_sent_batch ? slice / 2 : slice);
+  if (!is_used_up && !is_idle) return;
+  // The one that waits may be the same program, which has gone on to another arc.
+  if (!is_used_up && waiting == 1) return end_contention();
   REACHED("arcs take turns at the journal");
   current.virtual_time += std::max(turn.last_admitted, began) - began + kJournalIdleAfter;
   virtual_time_ = std::max(virtual_time_, next->second.virtual_time);

@@ -28,6 +28,7 @@ class CommitPlan : public ::testing::Test {
     auto pieces = inode.writing.unsent().sealed(inode.writing.seal_all());
     for (const auto& upload : uploads_of(pieces)) {
       upload->block = block;
+      upload->crc = crc32c(upload->contents.join().view());
       upload->state = Upload::State::stored;
       upload->unnamed = inode.writing.unnamed();
     }
