@@ -1,6 +1,7 @@
 // A file that was overwritten at random is rewritten when it is read in order, unless that would cost others.
 #include <algorithm>
 
+#include "fuse/fs/cache/known_contents.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "tests/sim/speed/bed.h"
@@ -169,6 +170,8 @@ TEST_F(Fragments, AreRewrittenWithoutUndoingTheWritesOfEitherMount) {
 }
 
 TEST_F(Fragments, AreReadAhead) {
+  // As in a large file, each piece of the map then uses too little of a block of overwrites to fetch it whole.
+  const AtEnd restore([usual = std::exchange(fs::kMapPieceBytes, 2 * kMebibyte)] { fs::kMapPieceBytes = usual; });
   bed().remount();
   std::size_t waits = 0;
   bed().run([&](FileSystem& files) -> awaitable<Result<void>> {

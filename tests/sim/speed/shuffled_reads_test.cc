@@ -1,6 +1,7 @@
 // Files that are read in random order, and do not fit into the cache together, cross the network about once.
 #include <vector>
 
+#include "fuse/fs/cache/prefetch_budget.h"
 #include "tests/sim/speed/bed.h"
 
 namespace chordfs {
@@ -13,74 +14,64 @@ struct TrainingSet {
 
 class ShuffledReads : public testing::TestWithParam<TrainingSet> {
  protected:
-  using Files = std::vector<std::pair<Ino, std::string>>;
-
   void SetUp() override {
     const auto top = bed_.make_directory(kRootIno, "set");
     for (std::size_t i = 0; i < GetParam().directories; ++i) {
       const auto dir = bed_.make_directory(top, std::to_string(i));
       bed_.run([&](FileSystem& files) -> awaitable<Result<void>> {
-        for (std::size_t file = 0; file < GetParam().files_each; ++file)
+        for (std::size_t file = 0; file < GetParam().files_each; ++file) {
           CO_TRY_VOID(co_await make_file(files, dir, std::to_string(file), GetParam().file_bytes, 'x'));
-        CO_TRY(const auto entries, co_await files.read_directory(dir, 0, GetParam().files_each, false));
-        for (const auto& entry : entries) listed_.emplace_back(dir, entry.name);
+          files_.emplace_back(dir, std::to_string(file));
+        }
         co_return Result<void>();
       });
     }
-    remount();
+    bed_.remount(kCacheBytesMin);
   }
 
-  struct Cost {
-    double bytes_per_byte = 0, waits_per_file = 0;
-  };
-  /// A walk lists each directory before it reads the first file.
-  Cost read(const Files& order) {
-    const bool is_walk = &order == &listed_;
+  /// Returns the bytes on the network for each byte that is read.
+  double read_shuffled() {
+    Rng rng(1);
+    for (auto i = files_.size() - 1; i > 0; --i) std::swap(files_[i], files_[rng.next() % (i + 1)]);
     const auto& replies = bed_.ring().world().network().counters().replies;
     const auto before = replies.bytes;
-    double waits = 0;
     bed_.run([&](FileSystem& files) -> awaitable<Result<void>> {
-      for (Ino last = 0; const auto& [dir, name] : order) {
-        if (is_walk && std::exchange(last, dir) != dir) {
-          CO_TRY_VOID(co_await files.get_attributes(dir));
-          CO_TRY_VOID(co_await files.read_directory(dir, 0, GetParam().files_each, false));
-        }
-        const auto began = bed_.now();
+      for (const auto& [dir, name] : files_) {
         CO_TRY(const auto attr, co_await files.lookup(dir, name));
         CO_TRY_VOID(co_await contents_of(files, attr.ino()));
-        waits += bed_.now() > began ? 1 : 0;
-        co_await files.client().runtime().sleep(200us);
+        co_await files.client().runtime().sleep(5ms);
       }
       co_return Result<void>();
     });
-    const auto count = static_cast<double>(order.size());
-    return {static_cast<double>(replies.bytes - before) / count / static_cast<double>(GetParam().file_bytes),
-            waits / count};
-  }
-  void remount() { bed_.remount(kCacheBytesMin); }
-  const Files& listed() const { return listed_; }
-  Files shuffled() const {
-    auto order = listed_;
-    Rng rng(1);
-    for (auto i = order.size() - 1; i > 0; --i) std::swap(order[i], order[rng.next() % (i + 1)]);
-    return order;
+    return static_cast<double>(replies.bytes - before) / static_cast<double>(files_.size() * GetParam().file_bytes);
   }
 
  private:
   SpeedBed bed_;
-  Files listed_;
+  std::vector<std::pair<Ino, std::string>> files_;
 };
 
-TEST_P(ShuffledReads, FetchLittleThatIsNotReadAndLeavePrefetchingToALaterWalk) {
-  const auto fresh = read(listed());
-  remount();
-  EXPECT_LE(read(shuffled()).bytes_per_byte, GetParam().bytes_per_byte_max);
-  read(listed());
-  EXPECT_LE(read(listed()).waits_per_file, fresh.waits_per_file + 0.1) << "prefetching has resumed";
+TEST_P(ShuffledReads, FetchLittleInVain) {
+  EXPECT_LE(read_shuffled(), GetParam().bytes_per_byte_max);
 }
 
 INSTANTIATE_TEST_SUITE_P(Sets, ShuffledReads,
                          testing::Values(TrainingSet{20, 100, 32'000, 1.3}, TrainingSet{20, 500, 2'000, 2.5}));
+
+TEST(PrefetchBudget, IsDrainedByWasteAndRefilledByUse) {
+  constexpr std::uint64_t kCapacity = 4U << 20, kFileBytes = 32U << 10;
+  fs::PrefetchBudget budget(kCapacity);
+  Ino file = 0;
+  for (; budget.available() > 0; budget.note_opened(file, false)) budget.note_prefetched(++file, kFileBytes);
+  EXPECT_LE(file * kFileBytes, kCapacity);
+  for (int reads = 0; budget.available() < kCapacity; ++reads) {
+    ASSERT_LT(reads, 500);
+    budget.note_read(kFileBytes);
+    if (budget.available() == 0) continue;
+    budget.note_prefetched(++file, kFileBytes);
+    budget.note_opened(file, true);
+  }
+}
 
 }  // namespace
 }  // namespace chordfs

@@ -8,21 +8,6 @@ namespace {
 
 constexpr std::size_t kCallers = 48;
 
-/// Returns how long so many callers take together, as a multiple of what one takes alone.
-double slowdown(SpeedBed& bed, const std::function<awaitable<Result<void>>(FileSystem&, std::size_t)>& call) {
-  std::size_t next = 0;
-  const auto time_of = [&](std::size_t callers) {
-    const auto began = bed.now();
-    bed.run([&](FileSystem& files) {
-      return at_once(files.client().runtime(), callers, callers, [&](std::size_t) { return call(files, next++); });
-    });
-    return std::chrono::duration<double>(bed.now() - began);
-  };
-  time_of(kCallers);
-  const auto alone = time_of(1);
-  return time_of(kCallers) / alone;
-}
-
 TEST(Windows, SmallReadsDoNotWaitForEachOther) {
   constexpr std::size_t kStride = 256U << 10;
   SpeedBed bed;
@@ -86,13 +71,24 @@ TEST(Windows, ReadsThatWaitForOneBlockHoldUpNoOthers) {
 }
 
 TEST(Windows, SmallPutsDoNotWaitForEachOther) {
-  SpeedBed bed({.arc_bits = 2, .disk = {.latency = {.sync = 20ms}}});
-  const auto dir = bed.make_directory(kRootIno, "dir");
-  const auto save = [&](FileSystem& files, std::size_t number) -> awaitable<Result<void>> {
-    CO_TRY_VOID(co_await make_file(files, dir, std::to_string(number), 30'000, 'x'));
-    co_return co_await files.flush_journal();
-  };
-  EXPECT_LE(slowdown(bed, save), 2.5);
+  SpeedBed bed({.arc_bits = 0, .disk = {.latency = {.sync = 20ms}}});
+  bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
+    std::vector<Handle> handles;
+    for (std::size_t i = 0; i < kCallers; ++i) {
+      CO_TRY(const auto opened, co_await files.create(kRootIno, std::to_string(i), {.mode = 0644}, {}));
+      handles.push_back(opened.handle);
+    }
+    auto& runtime = files.client().runtime();
+    const auto before = runtime.counts().of("requests to arcs");
+    const auto stored = bed.ring().blocks().acknowledged();
+    co_return co_await at_once(runtime, kCallers + 1, kCallers + 1, [&](std::size_t i) -> awaitable<Result<void>> {
+      if (i < kCallers) co_return co_await write_and_close(files, handles[i], std::string(30'000, 'x'));
+      co_await runtime.sleep(15ms);
+      EXPECT_EQ(bed.ring().blocks().acknowledged(), stored);
+      EXPECT_GE(runtime.counts().of("requests to arcs") - before, kCallers);
+      co_return Result<void>();
+    });
+  });
 }
 
 TEST(Syncs, ASyncedAppendTakesLessThanTwoOnEachNode) {
