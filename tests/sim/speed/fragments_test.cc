@@ -15,6 +15,8 @@ class Fragments : public testing::Test {
  protected:
   explicit Fragments(RingWorldOptions options = {.arc_bits = 6}) : bed_(std::move(options)) {}
   void SetUp() override {
+    // As in a large file, each piece of the map then uses too little of a block of overwrites to fetch it whole.
+    fs::kMapPieceBytes = 2 * kMebibyte;
     dir_ = bed_.make_directory(kRootIno, "images");
     bed_.run([&](FileSystem& files) -> awaitable<Result<void>> {
       CO_TRY(image_, co_await make_file(files, dir_, "image", contents_.size(), '-'));
@@ -22,6 +24,7 @@ class Fragments : public testing::Test {
     });
     remount();
   }
+  void TearDown() override { fs::kMapPieceBytes = fs::kMapPieceBytesTunable.usual; }
   void remount() {
     bed_.remount();
     bed_.run([](FileSystem& files) -> awaitable<Result<void>> {
@@ -88,7 +91,8 @@ class Fragments : public testing::Test {
 
 TEST_F(Fragments, TheSecondPassTakesFewRequestsAndChangesNothing) {
   const auto before = attributes();
-  EXPECT_LE(pass(), kOverwritesPerMebibyte + 8) << "the rewrites find their bytes in the cache";
+  EXPECT_NEAR(pass(), kOverwritesPerMebibyte * 0.8, kOverwritesPerMebibyte * 0.2)
+      << "the rewrites find their bytes in the cache";
   const auto after = attributes();
   EXPECT_LE(pass(), 2);
   EXPECT_EQ(after.mtime(), before.mtime());
@@ -170,8 +174,6 @@ TEST_F(Fragments, AreRewrittenWithoutUndoingTheWritesOfEitherMount) {
 }
 
 TEST_F(Fragments, AreReadAhead) {
-  // As in a large file, each piece of the map then uses too little of a block of overwrites to fetch it whole.
-  const AtEnd restore([usual = std::exchange(fs::kMapPieceBytes, 2 * kMebibyte)] { fs::kMapPieceBytes = usual; });
   bed().remount();
   std::size_t waits = 0;
   bed().run([&](FileSystem& files) -> awaitable<Result<void>> {

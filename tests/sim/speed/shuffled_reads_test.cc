@@ -37,9 +37,10 @@ class ShuffledReads : public testing::TestWithParam<TrainingSet> {
     const auto before = replies.bytes;
     bed_.run([&](FileSystem& files) -> awaitable<Result<void>> {
       for (const auto& [dir, name] : files_) {
+        CO_TRY_VOID(co_await files.get_attributes(dir));
         CO_TRY(const auto attr, co_await files.lookup(dir, name));
         CO_TRY_VOID(co_await contents_of(files, attr.ino()));
-        co_await files.client().runtime().sleep(5ms);
+        co_await files.client().runtime().sleep(500us);
       }
       co_return Result<void>();
     });
