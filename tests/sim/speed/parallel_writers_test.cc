@@ -47,7 +47,7 @@ class ParallelWriters : public testing::TestWithParam<Duration> {
   }
 
   SpeedBed& bed() { return bed_; }
-  Ino spare_home() const { return homes_.back(); }
+  Ino home(std::size_t writer) const { return homes_.at(writer); }
   const std::vector<std::pair<Ino, std::string>>& created() const { return created_; }
 
  private:
@@ -74,7 +74,7 @@ TEST_P(ParallelWriters, LetALightUserGoFirst) {
   bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
     for (int i = 0; i < 10; ++i) {
       const auto began = bed().now();
-      CO_TRY_VOID(co_await create_one(files, spare_home()));
+      CO_TRY_VOID(co_await create_one(files, home(kWriters)));
       longest = std::max(longest, bed().now() - began);
       co_await files.client().runtime().sleep(70ms);
     }
@@ -95,6 +95,24 @@ TEST_P(ParallelWriters, LeaveAPrefixOfTheirChangesWhenTheMachineDies) {
   EXPECT_TRUE(std::ranges::is_sorted(exists, std::greater()));
   EXPECT_GT(std::ranges::count(exists, true), 1000);
   EXPECT_LE(std::ranges::count(exists, false), 50ms / kThinkTime);
+}
+
+TEST_P(ParallelWriters, AllFailAtTheirTimeoutInAnOutage) {
+  constexpr Duration kTimeout = 5s;
+  const auto cut_at = bed().now() + 1s;
+  bed().mount().begin([&](FileSystem& files) -> awaitable<void> {
+    files.client().set_timeout(kTimeout);
+    auto& runtime = files.client().runtime();
+    std::ignore = co_await at_once(runtime, kWriters, kWriters, [&](std::size_t writer) -> awaitable<Result<void>> {
+      while (co_await create_one(files, home(writer))) co_await runtime.sleep(kThinkTime);
+      EXPECT_GE(bed().now(), cut_at + kTimeout - 1s);
+      EXPECT_LE(bed().now(), cut_at + 3 * kTimeout);
+      co_return Result<void>();
+    });
+  });
+  bed().wait(cut_at - bed().now());
+  bed().mount().cut_off();
+  bed().mount().wait();
 }
 
 INSTANTIATE_TEST_SUITE_P(Syncs, ParallelWriters, testing::Values(Duration(1ms), Duration(10ms)));

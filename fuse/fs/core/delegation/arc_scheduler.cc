@@ -29,10 +29,11 @@ bool ArcScheduler::try_admit(ArcNumber arc) {
   return true;
 }
 
-awaitable<void> ArcScheduler::wait_for_turn(ArcNumber arc) {
+awaitable<void> ArcScheduler::wait_for_turn(ArcNumber arc, Duration limit) {
+  if (has_turn(arc)) co_return;
   const auto waiting = waits_for(runtime_, co_await asio::this_coro::cancellation_state,
                                  [] { return "the journal, which takes changes of other directories first"; });
-  while (!has_turn(arc)) co_await turn_changed_.wait();
+  co_await turn_changed_.wait_for(runtime_, limit);
 }
 
 void ArcScheduler::add_caller(ArcNumber arc) {

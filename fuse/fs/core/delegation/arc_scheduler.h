@@ -36,7 +36,8 @@ class ArcScheduler {
     return AtEnd([this, arc] { remove_caller(arc); });
   }
   bool has_turn(ArcNumber arc) const { return !turn_ || turn_->arc == arc || is_stalled_(arc); }
-  awaitable<void> wait_for_turn(ArcNumber arc);
+  /// Returns when the turn has changed, or after `limit`.
+  awaitable<void> wait_for_turn(ArcNumber arc, Duration limit);
   /// The rest of a slice would need a commit of its own, so a turn that is half over ends with its batch.
   void note_batch_sent(ArcNumber arc);
 

@@ -21,8 +21,8 @@ TUNABLE(std::size_t, kJournalBytesMax, 8U << 20, 8192);
 TUNABLE(std::size_t, kBatchBytesMax, 1U << 20, 1024);
 inline constexpr Duration kJournalAgeMax = 50ms;
 /// A change goes out immediately unless a batch has left within kBatchEvery. Otherwise it waits for that time to pass,
-/// or for programs to pause for kJournalIdleAfter: a log entry for every round trip would double the CPU time of `tar
-/// -x`. The other half of kJournalAgeMax is left for the commit.
+/// or for programs to pause for kJournalIdleAfter: a log entry for every round trip would double the CPU time of
+/// `tar -x`. The other half of kJournalAgeMax is left for the commit.
 inline constexpr Duration kBatchEvery = kJournalAgeMax / 2, kJournalIdleAfter = 2ms;
 
 class Backlog {

@@ -18,7 +18,8 @@ namespace {
 
 /// The journal remembers the last change of about so many inodes.
 constexpr std::size_t kAboutMax = 20'000;
-/// A read waits for so long behind access times and returned delegations, so that its answer can be cached.
+/// A read waits for so long behind access times and returned delegations, so that its answer can be cached. A change
+/// waits for so long before it suspects an outage.
 constexpr Duration kHeldUpAfter = 1s;
 
 Error not_written_back() {
@@ -253,12 +254,27 @@ bool Journal::is_full(ArcNumber arc) const {
 
 awaitable<Result<void>> Journal::wait_for_room(ArcNumber arc) {
   if (!is_full(arc) && scheduler_.try_admit(arc)) co_return Result<void>();
-  const auto queued = scheduler_.enqueue(arc);
-  while (!scheduler_.has_turn(arc) || is_full(arc)) {
-    co_await scheduler_.wait_for_turn(arc);
-    CO_TRY_VOID(co_await wait_until({arc}, [this, arc] { return !is_full(arc); }));
-  }
+  CO_TRY(const bool is_admitted, co_await wait_in_line(arc, client_.runtime().now() + kHeldUpAfter));
+  if (is_admitted) co_return Result<void>();
+  // The sender finds the arcs of an outage one after the other. So each caller waits for its own arc first, until its
+  // own timeout, and adds no change that would hold up the others again.
+  if (!is_stalled(arc))
+    if (const auto level = co_await client_.level_of(arc); level.code() == Errc::unavailable) co_return level.error();
+  CO_TRY_VOID(co_await wait_in_line(arc, Time::max()));
   co_return Result<void>();
+}
+
+awaitable<Result<bool>> Journal::wait_in_line(ArcNumber arc, Time until) {
+  const auto queued = scheduler_.enqueue(arc);
+  const auto is_late = [&] { return client_.runtime().now() >= until; };
+  const auto poll = until != Time::max() ? std::optional(kHeldUpAfter) : std::nullopt;
+  while (!scheduler_.has_turn(arc) || is_full(arc)) {
+    if (is_late()) co_return false;
+    if (scheduler_.has_turn(arc))
+      CO_TRY_VOID(co_await wait_until({arc}, [&] { return !is_full(arc) || is_late(); }, poll));
+    co_await scheduler_.wait_for_turn(arc, kHeldUpAfter);
+  }
+  co_return true;
 }
 
 awaitable<Result<void>> Journal::flush(ArcSet needed) {

@@ -144,6 +144,8 @@ class Journal {
   /// A condition that time alone can fulfil needs `poll`.
   awaitable<Result<void>> wait_until(const ArcSet& needed, std::function<bool()> done,
                                      std::optional<Duration> poll = {});
+  /// Returns false if the arc has got neither its turn nor room by then.
+  awaitable<Result<bool>> wait_in_line(ArcNumber arc, Time until);
   bool is_flushed(const ArcSet& needed, Position position) const;
   bool is_full(ArcNumber arc) const;
   bool is_stalled(ArcNumber arc) const { return queues_.contains(arc) && queues_.at(arc).stalled; }
