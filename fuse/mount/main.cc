@@ -110,7 +110,7 @@ awaitable<Problem> run_filesystem(Server server, Client& client, const Options& 
         disk_cache.emplace(server.runtime,
                            CacheDirectory(options.cache_dir, options.cache_dir_bytes.value_or(kCacheDirBytesDefault),
                                           kept.control().ring.bytes()),
-                           options.cache_bytes / kCachePerQueuedByte));
+                           options.cache_bytes / kCachePerQueuedByte, !kept.resumes()));
   if (options.write_back.value_or(false)) files.own_directories();
   Problem problem;
   Unanswered unanswered;

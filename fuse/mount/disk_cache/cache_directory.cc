@@ -22,12 +22,14 @@
 namespace chordfs::mount {
 namespace {
 
-constexpr std::uint32_t kChunkBytes = fs::DiskCache::kChunkBytes, kCrcBytes = 4;
+constexpr std::uint32_t kChunk = fs::DiskCache::kChunkBytes, kCrcBytes = 4;
 constexpr unsigned kFolders = 256;
 /// A group is large enough for many blocks, and small enough for a quick scan.
 constexpr std::uint64_t kGroupBytesMin = 512U << 20, kScansPerFill = 16;
 /// The cache leaves one of so many parts of its filesystem free, but no more than this.
 constexpr std::uint64_t kReserveDivisor = 20, kReserveBytesMax = std::uint64_t{4} << 30;
+/// The file and its folder may both be new.
+constexpr std::uint64_t kInodesPerWrite = 2;
 constexpr std::uint64_t kSectorBytes = 512;
 /// A hit renews a file's mtime only so often, because that is a write.
 constexpr std::time_t kTouchAfterSeconds = 60;
@@ -39,18 +41,18 @@ Error failed(std::string_view what, const std::filesystem::path& path) {
 }
 
 std::uint32_t chunks_in(std::uint32_t bytes) {
-  return (bytes + kChunkBytes - 1) / kChunkBytes;
+  return (bytes + kChunk - 1) / kChunk;
 }
 
 off_t crc_offset(const fs::BlockRange& range) {
-  return off_t{range.block_length} + off_t{range.from / kChunkBytes} * kCrcBytes;
+  return off_t{range.block_length} + off_t{range.from / kChunk} * kCrcBytes;
 }
 
 /// None is 0, or a hole in the file could pass for a chunk of zeros with its checksum.
 std::string crcs_of(std::string_view bytes, const fs::BlockRange& range, std::uint32_t seed) {
   std::string crcs;
-  for (std::uint32_t done = 0; done < range.length; done += kChunkBytes)
-    append_u32(crcs, std::max(crc32c(bytes.substr(done, kChunkBytes), seed + range.from + done), 1U));
+  for (std::uint32_t done = 0; done < range.length; done += kChunk)
+    append_u32(crcs, std::max(crc32c(bytes.substr(done, kChunk), seed + range.from + done), 1U));
   return crcs;
 }
 
@@ -96,7 +98,7 @@ std::uint64_t list_folder(int top, unsigned folder, std::vector<CachedFile>& fil
     const auto* file = &entry->d_name[0];
     if (::fstatat(opened, file, &status, AT_SYMLINK_NOFOLLOW) != 0 || S_ISDIR(status.st_mode)) continue;
     // A filesystem with delayed allocation may not count a new file's blocks yet.
-    const auto size = std::max<std::uint64_t>(bytes_used(status), kChunkBytes);
+    const auto size = std::max<std::uint64_t>(bytes_used(status), kChunk);
     files.push_back({{status.st_mtim.tv_sec, status.st_mtim.tv_nsec}, size, fmt::format("{}/{}", name, file)});
     bytes += size;
   }
@@ -132,17 +134,27 @@ Result<Descriptor> CacheDirectory::open_private() const {
   return top;
 }
 
+void CacheDirectory::create() {
+  created_ = {};
+  for (const auto& path : {parent_, path_})
+    if (created_ && ::mkdir(path.c_str(), S_IRWXU) != 0 && errno != EEXIST) created_ = failed("create", path);
+}
+
 Result<Descriptor> CacheDirectory::prepare() {
-  if (auto top = open_private(); device_ && (top || top.code() == Errc::not_permitted)) return top;
+  auto top = open_private();
   struct stat status{};
-  if (!device_ && ::mkdir(parent_.c_str(), S_IRWXU) != 0 && errno != EEXIST) return failed("create", parent_);
-  if (::stat(parent_.c_str(), &status) != 0) return failed("open", parent_);
-  // Otherwise the cache would fill the filesystem below its disk's mount point.
-  if (device_ && device_ != status.st_dev)
-    return Error{Errc::io_error, fmt::format("the disk of {} is no longer mounted", parent_.string())};
-  device_ = status.st_dev;
-  if (::mkdir(path_.c_str(), S_IRWXU) != 0 && errno != EEXIST) return failed("create", path_);
-  return open_private();
+  if (top.code() == Errc::io_error && device_) {
+    const bool is_found = ::stat(parent_.c_str(), &status) == 0 ||
+                          ::stat((parent_ / "").parent_path().parent_path().c_str(), &status) == 0;
+    // Otherwise the cache would fill the filesystem below its disk's mount point.
+    if (!is_found || status.st_dev != device_)
+      return Error{Errc::io_error, fmt::format("the disk of {} is no longer mounted", parent_.string())};
+    create();
+    top = open_private();
+  }
+  if (!top && !created_) return created_.error();
+  if (top && ::fstat(top->number(), &status) == 0) device_ = status.st_dev;
+  return top;
 }
 
 std::optional<Bytes> CacheDirectory::read(const fs::BlockRange& range, std::int64_t now) const {
@@ -168,25 +180,26 @@ Result<void> CacheDirectory::write(const fs::BlockRange& range, const Bytes& byt
   const auto name = name_of(range);
   const auto crcs = crcs_of(bytes.view(), range, name.seed);
   // The checksums, the folder and the filesystem's own records may each take another page.
-  const std::uint64_t needed = std::uint64_t{chunks_in(range.length) + 3} * kChunkBytes;
+  const std::uint64_t needed = std::uint64_t{chunks_in(range.length) + 3} * kChunk;
   const auto group = static_cast<unsigned>(name.folder % allowances_.size());
   auto& allowance = allowances_[group];
-  if (allowance < needed) {
+  if (allowance.bytes < needed || allowance.files < kInodesPerWrite) {
     TRY(allowance, trim(top.number(), group, needed));
   }
-  const auto left = std::exchange(allowance, 0) - needed;
-  const auto create = [&] {
+  const Allowance left{allowance.bytes - needed, allowance.files - kInodesPerWrite};
+  allowance = {};
+  const auto open_file = [&] {
     return Descriptor(::openat(top.number(), name.path.c_str(),
                                O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, S_IRUSR | S_IWUSR));
   };
-  auto file = create();
+  auto file = open_file();
   if (!file.valid()) {
     // The folder is missing, or something else is in the place of either.
     const auto folder = name.path.substr(0, 2);
     ::unlinkat(top.number(), name.path.c_str(), 0);
     ::unlinkat(top.number(), folder.c_str(), 0);
     ::mkdirat(top.number(), folder.c_str(), S_IRWXU);
-    file = create();
+    file = open_file();
   }
   if (!file.valid() || !write_at(file, bytes.view(), range.from) || !write_at(file, crcs, crc_offset(range)))
     return failed("write", path_ / name.path);
@@ -194,26 +207,36 @@ Result<void> CacheDirectory::write(const fs::BlockRange& range, const Bytes& byt
   return {};
 }
 
-Result<std::uint64_t> CacheDirectory::trim(int top, unsigned group, std::uint64_t needed) const {
+Result<CacheDirectory::Allowance> CacheDirectory::trim(int top, unsigned group, std::uint64_t needed) const {
   const auto groups = static_cast<unsigned>(allowances_.size());
   std::vector<CachedFile> files;
   std::uint64_t used = 0;
   for (auto folder = group; folder < kFolders; folder += groups) used += list_folder(top, folder, files);
-  auto share = bytes_max_ / groups;
-  // A filesystem without a size, such as ramfs, reports no blocks.
-  if (struct statvfs disk{}; ::fstatvfs(top, &disk) == 0 && disk.f_blocks > 0) {
-    const auto reserve = std::min<std::uint64_t>(disk.f_blocks * disk.f_frsize / kReserveDivisor, kReserveBytesMax);
-    const auto with_free = used + disk.f_bavail * disk.f_frsize / groups;
-    share = std::min<std::uint64_t>(share, with_free - std::min<std::uint64_t>(with_free, reserve / groups));
+  Allowance share{bytes_max_ / groups, UINT64_MAX / 2};
+  const auto limit = [groups](std::uint64_t& most, std::uint64_t own, std::uint64_t free, std::uint64_t reserve) {
+    const auto with_free = own + free / groups;
+    most = std::min(most, with_free - std::min(with_free, reserve / groups));
+  };
+  // A filesystem reports a total of 0 for what it does not limit.
+  if (struct statvfs disk{}; ::fstatvfs(top, &disk) == 0) {
+    if (disk.f_blocks > 0)
+      limit(share.bytes, used, disk.f_bavail * disk.f_frsize,
+            std::min<std::uint64_t>(disk.f_blocks * disk.f_frsize / kReserveDivisor, kReserveBytesMax));
+    if (disk.f_files > 0) limit(share.files, files.size(), disk.f_favail, disk.f_files / kReserveDivisor);
   }
-  const auto allowance = std::max(share / kScansPerFill, needed);
+  const Allowance wanted{std::max(share.bytes / kScansPerFill, needed),
+                         std::max(share.files / kScansPerFill, kInodesPerWrite)};
+  std::uint64_t count = files.size();
   std::ranges::sort(files, {}, &CachedFile::used_at);
   for (const auto& file : files) {
-    if (used + allowance <= share) break;
-    if (::unlinkat(top, file.path.c_str(), 0) == 0 || errno == ENOENT) used -= file.bytes;
+    if (used + wanted.bytes <= share.bytes && count + wanted.files <= share.files) break;
+    if (::unlinkat(top, file.path.c_str(), 0) != 0 && errno != ENOENT) continue;
+    used -= file.bytes;
+    --count;
   }
-  if (used + needed > share) return Error{Errc::disk_full, fmt::format("the disk of {} is full", parent_.string())};
-  return std::min(allowance, share - used);
+  if (used + needed > share.bytes || count + kInodesPerWrite > share.files)
+    return Error{Errc::disk_full, fmt::format("the disk of {} is full", parent_.string())};
+  return Allowance{std::min(wanted.bytes, share.bytes - used), std::min(wanted.files, share.files - count)};
 }
 
 }  // namespace chordfs::mount

@@ -29,7 +29,11 @@ class CacheDirectory {
   /// Touches nothing. `ring` keeps the blocks of different rings apart.
   CacheDirectory(std::filesystem::path parent, std::uint64_t bytes_max, std::string ring);
 
-  /// Creates what is missing of the directory. Errors: io_error, not_permitted (another user could see its files).
+  /// Creates what is missing of the directory. Only a new mount does that: a restarted worker cannot know whether the
+  /// disk has been unmounted since.
+  void create();
+  /// Opens the directory, and creates it again if it was removed from a disk that is still there.
+  /// Errors: io_error, not_permitted (another user could see its files).
   Result<Descriptor> prepare();
   /// `now` is in nanoseconds since 1970.
   std::optional<Bytes> read(const fs::BlockRange& range, std::int64_t now) const;
@@ -42,16 +46,20 @@ class CacheDirectory {
     std::string path;  ///< It is relative to the private directory.
     std::uint32_t seed = 0;
   };
+  struct Allowance {
+    std::uint64_t bytes = 0, files = 0;
+  };
   Name name_of(const fs::BlockRange& range) const;
   Result<Descriptor> open_private() const;
-  /// Deletes files until `needed` bytes fit, and returns how many may be written before the next call.
-  Result<std::uint64_t> trim(int top, unsigned group, std::uint64_t needed) const;
+  /// Deletes files until one of `needed` bytes fits, and returns what may be written before the next call.
+  Result<Allowance> trim(int top, unsigned group, std::uint64_t needed) const;
 
   std::filesystem::path parent_, path_;
   std::uint64_t bytes_max_;
   std::string ring_;
-  std::optional<dev_t> device_;
-  std::vector<std::uint64_t> allowances_;  ///< Each group of folders has one.
+  std::optional<dev_t> device_;  ///< The directory was last seen on this filesystem.
+  Result<void> created_;
+  std::vector<Allowance> allowances_;  ///< Each group of folders has one.
 };
 
 }  // namespace chordfs::mount

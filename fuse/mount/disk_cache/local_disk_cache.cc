@@ -32,7 +32,8 @@ struct LocalDiskCache::Shared {
   std::optional<asio::any_io_executor> executor;
 };
 
-LocalDiskCache::LocalDiskCache(Runtime& runtime, CacheDirectory directory, std::size_t queued_bytes_max)
+LocalDiskCache::LocalDiskCache(Runtime& runtime, CacheDirectory directory, std::size_t queued_bytes_max,
+                               bool is_new_mount)
     : runtime_(runtime),
       shared_(std::make_shared<Shared>(std::move(directory), runtime.executor())),
       queued_bytes_max_(queued_bytes_max) {
@@ -42,7 +43,11 @@ LocalDiskCache::LocalDiskCache(Runtime& runtime, CacheDirectory directory, std::
   // This notes which disk the directory is on. The first write reports a failure.
   ++queued_bytes_;
   submit(
-      *writer_, [](CacheDirectory& files) { return files.prepare().has_value(); },
+      *writer_,
+      [is_new_mount](CacheDirectory& files) {
+        if (is_new_mount) files.create();
+        return files.prepare().has_value();
+      },
       [this](bool /*is_prepared*/) {
         --queued_bytes_;
         written_.notify_all();

@@ -15,7 +15,7 @@ namespace chordfs::mount {
 
 class LocalDiskCache final : public fs::DiskCache {
  public:
-  LocalDiskCache(Runtime& runtime, CacheDirectory directory, std::size_t queued_bytes_max);
+  LocalDiskCache(Runtime& runtime, CacheDirectory directory, std::size_t queued_bytes_max, bool is_new_mount);
   /// It waits for no thread that the disk holds up.
   ~LocalDiskCache() override;
   LocalDiskCache(const LocalDiskCache&) = delete;

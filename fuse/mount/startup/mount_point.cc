@@ -129,9 +129,10 @@ Problem check_cache_dir(const std::string& cache_dir, const std::string& mount_p
                                             printable(cache_dir))};
   const auto existing = std::filesystem::exists(path, ignored) ? path : (path / "").parent_path().parent_path();
   if (::access((existing / ".").c_str(), W_OK) != 0)
-    fmt::print(stderr,
-               "chordfs-mount: warning: mounting without a disk cache, because cache-dir={} cannot be used: {}\n",
-               printable(cache_dir), std::strerror(errno));
+    fmt::print(
+        stderr,
+        "chordfs-mount: warning: the disk cache will take no blocks, because cache-dir={} cannot be written: {}\n",
+        printable(cache_dir), std::strerror(errno));
   return {};
 }
 

@@ -35,7 +35,11 @@ Bytes bytes_of(const fs::BlockRange& range) {
 class CacheDirectoryTest : public testing::Test {
  protected:
   stdfs::path parent() const { return top_.path() / "cache"; }
-  CacheDirectory open(std::string ring = "ring") const { return {parent(), kSize, std::move(ring)}; }
+  CacheDirectory open(std::string ring = "ring") const {
+    CacheDirectory directory(parent(), kSize, std::move(ring));
+    directory.create();
+    return directory;
+  }
   CacheDirectory& cache() { return cache_; }
   void store(const fs::BlockRange& range) { ASSERT_TRUE(cache_.write(range, bytes_of(range))); }
   bool has(const fs::BlockRange& range, std::int64_t now = 0) const {
@@ -145,10 +149,12 @@ TEST_F(CacheDirectoryTest, EvictsWhatWasUsedLeastRecently) {
 
 TEST_F(CacheDirectoryTest, ComesBackAfterItWasEmptied) {
   store(block(1));
-  stdfs::remove_all(files().at(0).parent_path().parent_path());
-  EXPECT_FALSE(has(block(1)));
-  store(block(1));
-  EXPECT_TRUE(has(block(1)));
+  for (const auto& removed : {files().at(0).parent_path().parent_path(), parent()}) {
+    stdfs::remove_all(removed);
+    EXPECT_FALSE(has(block(1)));
+    store(block(1));
+    EXPECT_TRUE(has(block(1)));
+  }
 }
 
 TEST_F(CacheDirectoryTest, IsPrivateOrNotUsed) {

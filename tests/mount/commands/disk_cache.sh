@@ -90,7 +90,18 @@ step "a disk that is unmounted"
 mount_cached
 wait_until "the cache disk can be unmounted" 60 umount "$work/disk"
 read_all
+worker=$(server_of m)
+kill -s KILL "$worker"
+wait_until "the worker ends" 60 gone "$worker"
+read_all
 is "what is written below its mount point" "$(ls -A "$work/disk")" ""
+
+step "a disk that runs out of inodes"
+mount -t tmpfs -o size=100m,nr_inodes=200 none "$work/disk"
+mount_cached
+read_all
+unmount_ring m
+[ "$(stat -fc %d "$work/disk")" -ge 10 ] || fail "the cache has left $(stat -fc %d "$work/disk") inodes"
 
 step "a directory that cannot be made"
 cache=$work/disk/missing/cache
