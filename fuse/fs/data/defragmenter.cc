@@ -92,6 +92,8 @@ awaitable<Result<bool>> Defragmenter::defragment(Ino ino, File& file) {
   if (!map.end() || count_fragments(map.extents()) > kFragmentsPerRangeMax) {
     CO_TRY(const bool is_allowed, co_await may_rewrite(attr));
     if (!is_allowed) co_return false;
+    // In the journal, a lost rewrite would be reported as a loss.
+    if (core_.delegations.covers_contents(ino)) core_.delegations.release_file(ino);
     CO_TRY(const bool is_rewritten, co_await compactor_.rewrite_range(ino, range));
     if (!is_rewritten) co_return ++file.conflicts < kConflictsMax;
     REACHED("fragmented range is rewritten");
@@ -104,8 +106,8 @@ awaitable<Result<bool>> Defragmenter::defragment(Ino ino, File& file) {
 
 awaitable<Result<bool>> Defragmenter::may_rewrite(wire::Attr attr) {
   const auto ino = attr.ino();
-  // Only the first name of a file leads to its snapshots. In the journal, a lost rewrite would be reported as a loss.
-  if (attr.nlink() != 1 || (attr.flags() & kFlagImmutable) != 0 || core_.delegations.covers_contents(ino) ||
+  // Only the first name of a file leads to its snapshots.
+  if (attr.nlink() != 1 || (attr.flags() & kFlagImmutable) != 0 ||
       (attr.writer() != 0 && attr.writer() != core_.client.last_session()))
     co_return false;
   // At an earlier level, a rewrite would conflict with the dirty data of a mount that is cut off.

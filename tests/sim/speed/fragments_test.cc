@@ -18,11 +18,13 @@ class Fragments : public testing::Test {
     // As in a large file, each piece of the map then uses too little of a block of overwrites to fetch it whole.
     fs::kMapPieceBytes = 2 * kMebibyte;
     dir_ = bed_.make_directory(kRootIno, "images");
-    bed_.run([&](FileSystem& files) -> awaitable<Result<void>> {
-      CO_TRY(image_, co_await make_file(files, dir_, "image", contents_.size(), '-'));
-      co_return co_await overwrite(files, kImageMebibytes * kOverwritesPerMebibyte);
-    });
+    bed_.run([&](FileSystem& files) { return make_image(files, dir_); });
     remount();
+  }
+  awaitable<Result<void>> make_image(FileSystem& files, Ino dir) {
+    contents_.assign(kImageMebibytes * kMebibyte, '-');
+    CO_TRY(image_, co_await make_file(files, dir, "image", contents_.size(), '-'));
+    co_return co_await overwrite(files, kImageMebibytes * kOverwritesPerMebibyte);
   }
   void TearDown() override { fs::kMapPieceBytes = fs::kMapPieceBytesTunable.usual; }
   void remount() {
@@ -85,7 +87,7 @@ class Fragments : public testing::Test {
  private:
   SpeedBed bed_;
   Rng rng_{1};
-  std::string contents_ = std::string(kImageMebibytes * kMebibyte, '-');
+  std::string contents_;
   Ino dir_ = 0, image_ = 0;
 };
 
@@ -98,6 +100,17 @@ TEST_F(Fragments, TheSecondPassTakesFewRequestsAndChangesNothing) {
   EXPECT_EQ(after.mtime(), before.mtime());
   EXPECT_EQ(after.ctime(), before.ctime());
   EXPECT_EQ(attributes().version(), after.version());
+}
+
+TEST_F(Fragments, AreRewrittenByTheMountThatHasJustMadeTheFile) {
+  const auto fresh = bed().make_directory(dir(), "new");
+  bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await make_image(files, fresh));
+    co_return co_await read_image(files);
+  });
+  bed().wait(5s);
+  remount();
+  EXPECT_LE(pass(), 2);
 }
 
 TEST_F(Fragments, BelowASnapshotStay) {

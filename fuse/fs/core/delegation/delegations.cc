@@ -59,7 +59,7 @@ Delegations::Delegations(const Parts& parts)
                 .revoked = [this](ArcNumber arc) { release_arc(arc); },
                 .no_room = [this] { suspend(); },
                 .last_call = [this] { before_batch_(); },
-                .blocks_failed = [this](Ino file) { release(records_.drop(file)); }}) {}
+                .blocks_failed = [this](Ino file) { release_file(file); }}) {}
 
 void Delegations::start() {
   if (enabled_) tasks_.spawn("return idle delegations", return_idle());

@@ -102,6 +102,8 @@ class Delegations {
   void roll_back(const Rollback& rollback) { journal_.roll_back(rollback); }
   /// Returns the delegations in the arc, and drops their cached records.
   void release_arc(ArcNumber arc) { release(records_.drop_arc(arc)); }
+  /// From now on changes of the file go to its arc. Its directory stays delegated.
+  void release_file(Ino file) { release(records_.drop(file)); }
   /// Flushes, and also waits for arcs without a majority.
   awaitable<Result<void>> flush_all() { return journal_.flush(journal_.dirty_arcs()); }
   /// Waits until the arcs have the changes of the crashed process, and fails if any was lost. If that
