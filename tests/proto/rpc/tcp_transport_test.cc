@@ -232,13 +232,19 @@ TEST_F(TcpTransportTest, ReplyOverTheCapBecomesAnError) {
   }(this));
 }
 
-TEST_F(TcpTransportTest, NodeThatDoesNotServeYetIsBusy) {
+TEST_F(TcpTransportTest, NodeThatDoesNotServeYetIsBusyAndLeadsNoArc) {
   run([](Self t) -> awaitable<void> {
     TcpTransport starting(t->runtime_, "test-server");
     EXPECT_TRUE(starting.listen("127.0.0.1", 0));
     auto reply = co_await t->client_.call({"127.0.0.1", starting.port()}, ping(), 5s);
     CO_ASSERT(reply);
     EXPECT_EQ(answered(reply).code(), Errc::busy);
+    // A client would keep a busy node as the leader, and the node may itself be waiting for that arc.
+    Request query;
+    query.header.mutable_query()->set_arc(0);
+    reply = co_await t->client_.call({"127.0.0.1", starting.port()}, std::move(query), 5s);
+    CO_ASSERT(reply);
+    EXPECT_EQ(answered(reply).code(), Errc::not_owner);
     co_await starting.stop();
   }(this));
 }
