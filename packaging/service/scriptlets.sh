@@ -48,14 +48,19 @@ after_install() {
   # The plugin holds nothing that running containers need, and a mirror resumes its round.
   systemctl try-restart chordfs-volume-plugin chordfs-mirror || true
 
-# A running node is restarted only if the ring can do without it for a moment.
+  # A running node is restarted only if the ring can do without it for a moment.
   if [ -n "$1" ] && systemctl --quiet is-active chordfs-node; then
-    if runuser -u chordfs-node -- env -i PATH="$PATH" HOME=/var/lib/chordfs-node chordfs can-stop >/dev/null 2>&1; then
-      systemctl restart chordfs-node
-    else
-      echo "chordfs-node runs on with the old program: files could not be reached without it now. Later, when" >&2
-      echo "\"chordfs can-stop\" says yes: systemctl restart chordfs-node" >&2
-    fi
+    # An election or a replica that is catching up makes the answer no for a moment.
+    for pause in 0 1 2 4; do
+      sleep "$pause"
+      if why=$(runuser -u chordfs-node -- env -i PATH="$PATH" HOME=/var/lib/chordfs-node chordfs can-stop 2>&1); then
+        systemctl restart chordfs-node
+        return
+      fi
+    done
+    printf '%s\n' "$why" >&2
+    echo "chordfs-node runs on with the old program: files could not be reached without it now. Later, when" >&2
+    echo "\"chordfs can-stop\" says yes: systemctl restart chordfs-node" >&2
   fi
 }
 

@@ -69,6 +69,8 @@ must 1 sh -ec 'echo "PRUNEFS=\"nfs\"" >/etc/updatedb.conf; mkdir /mnt/volumes /v
 echo "$(address 1),$(address 2):/volumes /var/lib/chordfs-volumes chordfs _netdev,nofail 0 0" >>"$work/machines/1/root/etc/fstab"
 must 1 sh -ec 'systemctl daemon-reload; systemctl enable --now chordfs-volume-plugin; test -S /run/docker/plugins/chordfs.sock'
 plugin=$(on 1 systemctl show --value -p MainPID chordfs-volume-plugin)
+# Unlike status, can-stop counts nodes in maintenance as stopped.
+wait_until "the other nodes are out of maintenance" 120 says 'can stop' 1 chordfs can-stop
 must 1 sh -ec 'exec 3>/mnt/kept/open; printf "before " >&3; dpkg -i /root/chordfs.deb; echo after >&3'
 [ "$(node_of 1)" != "$before" ] || fail "an upgrade has not restarted the node: $(cat "$work/log/out")"
 says '^before after$' 1 cat /mnt/kept/open || fail "a file that was open during the upgrade"
