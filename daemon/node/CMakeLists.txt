@@ -23,7 +23,8 @@ chordfs_library(chordfs_node
     sessions/lock_service.cc sessions/mount_reports.cc sessions/recalls.cc sessions/session_table.cc
     sessions/session_watch.cc sessions/shared_flushes.cc
     shared/chores.cc shared/delete_blocks.cc shared/propose.cc shared/ring_clock.cc shared/settings_watch.cc shared/soft_state.cc
-    snapshots/cut_gate.cc snapshots/live_cuts.cc snapshots/pin_finder.cc snapshots/snapshot_taker.cc snapshots/trimmer.cc
+    snapshots/change_filter.cc snapshots/cut_gate.cc snapshots/live_cuts.cc snapshots/pin_finder.cc
+    snapshots/snapshot_taker.cc snapshots/trimmer.cc
     transactions/partition_repair.cc transactions/splitter.cc transactions/transactions.cc
   DEPENDS chordfs_arc chordfs_client chordfs_order chordfs_overview chordfs_planner chordfs_ring chordfs_snapshots
     chordfs_tree)

@@ -11,6 +11,7 @@
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 #include "proto/state/defects.h"
+#include "proto/wire/led_arc.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/replica_role.h"
@@ -32,70 +33,12 @@ Duration answer_within(const wire::Request& request) {
   return std::max(std::min(patience, kMost) * 7 / 10, kAnswerWithin);
 }
 
-// Switches over the kinds of request have no default, so that the compiler names each one that lacks a kind.
-
-/// The arc whose leader is asked, so that a refusal can tell who leads it.
-std::optional<ArcNumber> led_arc(const wire::Request& request) {
-  switch (request.kind_case()) {
-    case wire::Request::kTransaction: {
-      const auto& parts = request.transaction().transaction().parts();
-      return parts.empty() ? std::nullopt : std::optional(parts[0].arc());
-    }
-    case wire::Request::kOperation:
-      return request.operation().arc();
-    case wire::Request::kQuery:
-      return request.query().arc();
-    case wire::Request::kAssertOpens:
-      return request.assert_opens().arc();
-    case wire::Request::kSyncArc:
-      return request.sync_arc().arc();
-    case wire::Request::kHeartbeat:
-    case wire::Request::kMaintenance:
-    case wire::Request::kSpace:
-    case wire::Request::kIdentity:
-      return 0;
-    case wire::Request::kPlacementReport:
-      return request.placement_report().arc();
-    case wire::Request::kPutBlock:
-      return request.put_block().direct() ? std::nullopt : std::optional(request.put_block().arc());
-    case wire::Request::kGetBlock:
-      return request.get_block().arc();
-    case wire::Request::kDropBlock:
-      return request.drop_block().arc();
-    case wire::Request::kArcView:
-      return request.arc_view().arc();
-    case wire::Request::kPing:
-    case wire::Request::kNeighbours:
-    case wire::Request::kNotify:
-    case wire::Request::kFind:
-    case wire::Request::kLeaveNotice:
-    case wire::Request::kRingInfo:
-    case wire::Request::kPlacementNews:
-    case wire::Request::kBuckets:
-    case wire::Request::kScrub:
-    case wire::Request::kDisk:
-    case wire::Request::kRenewLeases:
-    case wire::Request::kRaft:
-    case wire::Request::kArcPage:
-    case wire::Request::kBlockSums:
-    case wire::Request::kCompareBlocks:
-    case wire::Request::kArcHash:
-    case wire::Request::kStatus:
-    case wire::Request::kLeave:
-    case wire::Request::kTakeOver:
-    case wire::Request::kUpgrade:
-    case wire::Request::kEnrol:
-    case wire::Request::kSecure:
-    case wire::Request::kForgetNode:
-    case wire::Request::kCut:
-    case wire::Request::kLeaderNews:
-    case wire::Request::kVouch:
-    case wire::Request::kRelay:
-    case wire::Request::KIND_NOT_SET:
-      break;
-  }
-  return std::nullopt;
+void hide_secrets(wire::Reply& reply) {
+  if (reply.query().has_settings()) hide_mirror_secrets(*reply.mutable_query()->mutable_settings());
+  if (reply.answer().has_settings()) hide_mirror_secrets(*reply.mutable_answer()->mutable_settings());
 }
+
+// Switches over the kinds of request have no default, so that the compiler names each one that lacks a kind.
 
 bool tells_of_files(wire::Request::KindCase kind) {
   return kind == wire::Request::kTransaction || kind == wire::Request::kOperation || kind == wire::Request::kQuery;
@@ -181,7 +124,9 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
   const auto writing = writing_in(request.header);
   // A cut holds back what clients may see, and its own steps may wait for a cross-check.
   const bool waits_for_cut = tells_of_files(kind) && !request.header.query().has_replica();
+  const auto role = sender.role;
   auto result = co_await dispatch(std::move(request), std::move(sender));
+  if (result && role < Role::admin) hide_secrets(result->header);
   if (trees_ && writing != Writing::no) {
     const auto code = result ? static_cast<Errc>(result->header.error()) : result.code();
     trees_->trash().saw_writer(writing == Writing::for_client && code == Errc::disk_full);
@@ -415,6 +360,7 @@ awaitable<Result<Reply>> Node::operation(wire::ArcOperation request, Sender send
     wanted.mutable_keys()->set_by(sender.name);
   if (wanted.change_snapshots().has_holder() && sender.role < Role::admin)
     wanted.mutable_change_snapshots()->mutable_holder()->set_key(sender.key.bytes());
+  if (wanted.keys().has_mirror_key()) wanted.mutable_keys()->mutable_mirror_key()->set_key(sender.key.bytes());
   if (wanted.has_open_session()) {
     if (!sender.key.empty()) wanted.mutable_open_session()->set_key(sender.key.bytes());
     // For people. Mounts of earlier versions may send a longer one, and must go on working.
@@ -424,7 +370,7 @@ awaitable<Result<Reply>> Node::operation(wire::ArcOperation request, Sender send
   if (role_of(wanted.keys().invite().role()) > sender.role)
     co_return Error{Errc::not_permitted,
                     fmt::format("a key of role {} cannot invite a member with a higher role", name_of(sender.role))};
-  const bool revokes = wanted.keys().kind_case() == wire::KeyChange::kRevoke;
+  const bool revokes = wanted.keys().kind_case() == wire::KeyChange::kRevoke || wanted.keys().mirror_key().retire();
   auto reply = co_await trees_->operation(std::move(request), within);
   if (revokes) keys_.look();
   co_return reply;

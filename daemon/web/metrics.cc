@@ -236,6 +236,8 @@ std::string metrics_of(const wire::Status& status, const Uuid& ring, const ArcMa
   page.gauge("chordfs_mirror_late_seconds", "By how much a mirror exceeds its allowed lag, or 0.", lag.late_seconds());
   page.gauge("chordfs_mirror_hold_late_seconds", "How late a secondary is that holds snapshots of this ring, or 0.",
              lag.hold_late_seconds());
+  page.gauge("chordfs_mirror_differences", "Differences that chordfs mirror verify has found, until they are repaired.",
+             lag.differences());
   add_mounts(page, work);
   return page.text();
 }

@@ -143,6 +143,14 @@ groups:
           summary: "A mirror is late by {{ $value | humanizeDuration }}"
           description: A disaster at the primary would lose more than planned. See `chordfs mirror status`.
 
+      - alert: ChordfsMirrorDiffers
+        expr: max by (job) (chordfs_mirror_differences) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "A mirror differs from its primary in {{ $value }} places"
+          description: A failover would bring wrong data. See `chordfs mirror status`, and run `chordfs mirror sync --full`.
+
       - alert: ChordfsMirrorPinsSpace
         expr: min by (job) (chordfs_mirror_hold_late_seconds) > 0
         for: 1h

@@ -52,8 +52,8 @@ struct Location {
   std::vector<Hop> hops;
 };
 
-/// `chordfs recover` raises an arc's term by so much. The lost nodes may have had later terms than the survivors know,
-/// and mounts see from the jump that the arc may have gone back.
+/// `chordfs recover` raises an arc's term by at least so much. The lost nodes may have had later terms than the
+/// survivors know, and mounts see from the jump that the arc may have gone back.
 inline constexpr std::uint64_t kTermsSkipped = 4096;
 
 /// An arc has lost log entries that this client may have seen or written: a relaxed one in a power cut, or any one in
@@ -83,6 +83,8 @@ class LeaseHolder {
   virtual awaitable<void> give_back(Recall recall) = 0;
   /// Returns the recalls, heard or to be expected, whose flush makes progress. Leaders go on waiting for these.
   virtual std::set<Recall> flushing() const { return {}; }
+  /// Returns when no change can follow that was permitted before, and all are committed (wire::SessionState).
+  virtual awaitable<Result<void>> drain() { co_return Result<void>(); }
   /// The holder must forget what it knows of the arc, and report the lost changes to their programs.
   virtual void rolled_back(const Rollback& /*rollback*/) {}
   /// Returns true if the session may have locks on this open file, which must then be renewed.

@@ -181,7 +181,7 @@ awaitable<Result<Reply>> Router::call(Endpoint to, Request request, Duration tim
   auto reply = co_await transport_.call(to, std::move(request), timeout);
   if (reply) expiry_.note_reply(to, reply->header, runtime_.now());
   quotas_ = quotas_ || (reply && reply->header.quotas());
-  mirrors_ = mirrors_ || (reply && reply->header.mirrors());
+  mirrors_ = mirrors_ || (reply && (reply->header.mirrors() || reply->header.drain() != 0));
   if (reply) hooks_.replied(reply->header);
   co_return reply;
 }

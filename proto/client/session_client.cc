@@ -290,9 +290,23 @@ void SessionClient::resume(const SessionFacts& facts, std::uint64_t generation) 
   tasks_.spawn("renew the session", renew(1ms));
 }
 
+void SessionClient::cancel() {
+  tasks_.stop();
+  if (draining_) draining_->stop();
+}
+
+awaitable<void> SessionClient::join() {
+  co_await tasks_.join();
+  if (draining_) co_await draining_->join();
+}
+
 awaitable<void> SessionClient::close_session() {
   auto session = std::exchange(session_, 0);
   // Also if the session has expired: renewals call the LeaseHolder, which may be destroyed next.
+  if (draining_) {
+    draining_->stop();
+    co_await draining_->join();
+  }
   if (leases_) co_await leases_->end();
   if (session == 0) co_return;
   wire::Operation operation;
@@ -364,6 +378,7 @@ awaitable<void> SessionClient::assert_opens(ArcNumber arc, std::vector<std::uint
     std::set<ArcNumber> open_arcs;
     for (const auto& [ino, count] : opens_) open_arcs.insert(client_.arc_of_ino(ino));
     opens.mutable_open_arcs()->Add(open_arcs.begin(), open_arcs.end());
+    opens.set_drained(drained_);
   }
   auto reply = co_await router_.call_arc(arc, std::move(request), kSessionRenewEvery);
   if (reply && session_ == session && arc == client_.arc_of_ino(session)) {
@@ -377,8 +392,18 @@ awaitable<void> SessionClient::assert_opens(ArcNumber arc, std::vector<std::uint
   }
   if (reply.code() == Errc::session_closed && session_ == session) session_ = 0;
   if (reply && reply->header.has_orphans() && orphan_watch_) orphan_watch_(reply->header.orphans());
+  if (const auto number = reply && session_ == session ? reply->header.drain() : 0;
+      number != 0 && number != drained_ && !tasks_.stopping() && (!draining_ || draining_->size() == 0))
+    draining_.emplace(runtime_).spawn("drain for a demotion", drain(number));
   if (reply) is_shut_out_ = false;
   if (reply.code() == Errc::not_permitted && !std::exchange(is_shut_out_, true) && shut_out_) shut_out_(reply.error());
+}
+
+/// After a failure, the reply to the next renewal asks again.
+awaitable<void> SessionClient::drain(std::uint64_t number) {
+  if (holder_ != nullptr && !co_await holder_->drain()) co_return;
+  drained_ = number;
+  if (session_ != 0) tasks_.spawn("assert opens", assert_opens(client_.arc_of_ino(session_), {}, false));
 }
 
 void SessionClient::opened(std::uint64_t ino) {

@@ -23,8 +23,8 @@ class SessionClient {
   SessionClient(Client& client, Router& router)
       : client_(client), router_(router), runtime_(router.runtime()), tasks_(runtime_) {}
 
-  void cancel() { tasks_.stop(); }
-  awaitable<void> join() { return tasks_.join(); }
+  void cancel();
+  awaitable<void> join();
 
   /// Returns 0 while no session is open.
   std::uint64_t session() const { return session_; }
@@ -85,6 +85,7 @@ class SessionClient {
   awaitable<void> verify_arc(ArcNumber arc);
   awaitable<void> renew(Duration first_after);
   awaitable<void> assert_opens(ArcNumber arc, std::vector<std::uint64_t> inos, bool has_locks = false);
+  awaitable<void> drain(std::uint64_t number);
   /// Renews the session or its locks in the arc, until the time of the last renewal is recent enough.
   awaitable<Result<void>> confirm(ArcNumber arc, const Time& renewed, bool has_locks);
 
@@ -103,6 +104,7 @@ class SessionClient {
   std::map<std::uint64_t, std::size_t> opens_;
   std::multiset<ArcNumber> asserting_;  ///< This has an arc once for each of its renewals in flight.
   Client::OrphanWatch orphan_watch_;
+  std::uint64_t drained_ = 0;
 
   std::function<void(const SessionFacts&)> keep_facts_;
   std::function<void(const Error&)> shut_out_;
@@ -123,6 +125,7 @@ class SessionClient {
   std::uint64_t changes_ = 0;
 
   TaskGroup tasks_;
+  std::optional<TaskGroup> draining_;  ///< This ends with the session, because the holder may be destroyed next.
   std::optional<LeaseKeeper> leases_;
 };
 

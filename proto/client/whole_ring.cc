@@ -92,6 +92,19 @@ awaitable<Result<void>> require_feature(Client& client, Feature feature) {
   co_return Result<void>();
 }
 
+awaitable<Result<Members>> list_members(RingClient& client) {
+  Members all;
+  for (std::string after;;) {
+    wire::Query query;
+    query.mutable_list_members()->set_after(after);
+    CO_TRY(auto page, co_await client.query(0, std::move(query)));
+    for (auto& invite : *page.mutable_invites()) all.invites.push_back(std::move(invite));
+    for (auto& member : *page.mutable_members()) all.members.push_back(std::move(member));
+    if (page.end() || all.members.empty()) co_return all;
+    after = all.members.back().key();
+  }
+}
+
 awaitable<Result<void>> ask_for_verify(RingClient& client) {
   CO_TRY_VOID(co_await require_feature(client, feature::kMaintenance));
   CO_TRY_VOID(co_await change_settings(client, [](wire::RingSettings& settings) {

@@ -33,6 +33,12 @@ awaitable<Result<void>> ask_for_verify(RingClient& client);
 /// Keeps what `chordfs verify` has found since then. `is_complete`: it has examined everything.
 awaitable<Result<void>> note_verify(RingClient& client, std::uint64_t lost_blocks, bool is_complete);
 
+struct Members {
+  std::vector<wire::Member> members;
+  std::vector<wire::Invite> invites;
+};
+awaitable<Result<Members>> list_members(RingClient& client);
+
 /// Returns null if the arc has no table, so that its members keep its blocks.
 awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& client, ArcNumber arc);
 

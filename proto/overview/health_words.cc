@@ -129,6 +129,8 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
     lines.push_back(fmt::format("{} {} min behind the primary: see chordfs mirror status",
                                 lag.late_seconds() > 0 ? "a mirror is late, and up to" : "mirrors are at most",
                                 (lag.seconds() / 60) + 1));
+  if (health.mirror_lag.differences() > 0)
+    lines.emplace_back("a mirror differs from its primary: see chordfs mirror status");
   if (health.mirror_lag.hold_late_seconds() > 0)
     lines.emplace_back("a mirror of this ring is late, and its snapshots pin space here: see chordfs mirror status");
   if (health.transfers.needs_verify)
@@ -223,6 +225,7 @@ json::object to_json(const Health& health, const Filling& filling) {
                       {"schedule_overdue_seconds", health.schedule_overdue.count()},
                       {"mirror_lag_seconds", health.mirror_lag.seconds()},
                       {"mirror_late", health.has_late_mirror()},
+                      {"mirror_differences", health.mirror_lag.differences()},
                       {"coding", health.layout.text()},
                       {"data_survives", health.data_survives()},
                       {"convert_bytes", health.transfers.convert_bytes},

@@ -70,6 +70,7 @@ inline constexpr Feature kAppendedMark{9};    ///< A file's attributes say wheth
 
 inline constexpr Feature kRosterPlacement{9};  ///< The roster alone decides where arcs are, and who is evicted.
 inline constexpr Feature kRingTime{9};         ///< One wrong clock ends nothing early.
+inline constexpr Feature kMirrorKeys{9};       ///< A mirror retires its own keys, and releases only its own failback.
 }  // namespace feature
 
 constexpr bool supports(std::uint32_t level, Feature feature) {

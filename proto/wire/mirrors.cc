@@ -63,10 +63,20 @@ wire::MirrorLag worst_lag(const wire::RingSettings& settings, std::int64_t now) 
     if (mirror.state() != wire::Mirror::SECONDARY) continue;
     worst.set_seconds(larger(worst.seconds(), lag_of(mirror, now)));
     worst.set_late_seconds(larger(worst.late_seconds(), lag_of(mirror, now) - lag_allowed(mirror)));
+    worst.set_differences(worst.differences() + mirror.verdict().differences());
   }
   for (const auto& hold : settings.holds())
     worst.set_hold_late_seconds(larger(worst.hold_late_seconds(), late_by(settings, hold, now)));
   return worst;
+}
+
+void hide_mirror_secrets(wire::RingSettings& settings) {
+  for (auto* list : {settings.mutable_mirrors(), settings.mutable_former_mirrors()})
+    for (auto& mirror : *list) {
+      mirror.clear_secret();
+      mirror.clear_failback_owner();
+    }
+  for (auto& hold : *settings.mutable_holds()) hold.clear_former_owner();
 }
 
 }  // namespace chordfs

@@ -34,4 +34,7 @@ std::chrono::seconds lag_allowed(const wire::Mirror& mirror);
 std::chrono::seconds late_by(const wire::RingSettings& settings, const wire::Hold& hold, std::int64_t now);
 wire::MirrorLag worst_lag(const wire::RingSettings& settings, std::int64_t now);
 
+/// Removes what would let a member act as one of the ring's mirrors, or as its former primary.
+void hide_mirror_secrets(wire::RingSettings& settings);
+
 }  // namespace chordfs

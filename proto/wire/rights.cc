@@ -59,6 +59,8 @@ Role needed(const wire::Transaction& transaction) {
 
 Role needed(const wire::KeyChange& change) {
   switch (change.kind_case()) {
+    case wire::KeyChange::kMirrorKey:
+      return Role::ro;
     case wire::KeyChange::kInvite:
     case wire::KeyChange::kRevoke:
     case wire::KeyChange::kWithdraw:
@@ -119,7 +121,6 @@ Role needed(const wire::Query& query) {
     case wire::Query::kReadDir:
     case wire::Query::kReadMap:
     case wire::Query::kReadDelegated:
-    case wire::Query::kSessionState:
     case wire::Query::kListRevocations:
     case wire::Query::kListOutbox:
     case wire::Query::kArcUsage:
@@ -138,7 +139,10 @@ Role needed(const wire::Query& query) {
     case wire::Query::kListTrashDirectories:
     case wire::Query::kGetRoster:
     case wire::Query::kCheckRecords:
+    case wire::Query::kFindLeader:
       return Role::ro;
+    case wire::Query::kSessionState:
+      return query.session_state().drain() != 0 ? Role::admin : Role::ro;
     case wire::Query::kReadPartitions:
       return query.read_partitions().flush_times() ? Role::rw : Role::ro;
     case wire::Query::kFindGarbage:
@@ -155,7 +159,6 @@ Role needed(const wire::Query& query) {
     case wire::Query::kFindKey:
     case wire::Query::kListUnnamed:
     case wire::Query::kListNews:
-    case wire::Query::kFindLeader:
     case wire::Query::kListParents:
     case wire::Query::kListHistory:
     case wire::Query::KIND_NOT_SET:

@@ -3,10 +3,12 @@
 
 #include "daemon/node/metadata/tree_service.h"
 #include "daemon/node/shared/propose.h"
+#include "daemon/node/snapshots/change_filter.h"
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
 #include "proto/wire/block_id.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/settings.h"
 
 namespace chordfs {
@@ -169,8 +171,10 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
       // and not only when all sessions are looked at.
       const auto session = query.session_state().session();
       if (client_.arc_of_ino(session) == arc) sessions_.doubt(arc, session);
+      const auto drain = query.session_state().drain();
       CO_TRY(auto state, co_await ask(arcs_, arc, std::move(query), within, confirmed));
       sessions_.describe(session, state);
+      if (drain != 0 && state.session_open()) state.set_drain(session_table_.update(session).drains.ask(drain));
       co_return state;
     }
     case wire::Query::kTransactionState:
@@ -189,6 +193,12 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
       break;
     case wire::Query::kFindLeader:
       co_return find_leader(arc);
+    case wire::Query::kListChanges: {
+      const auto until = runtime_.now() + (within / 2);
+      CO_TRY(auto page, co_await ask(arcs_, arc, query, within, confirmed));
+      co_await filter_changes(client_, query.list_changes(), page, until);
+      co_return page;
+    }
     default:
       break;
   }
@@ -198,8 +208,13 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
 wire::QueryAnswer TreeService::find_leader(ArcNumber asked) const {
   wire::QueryAnswer answer;
   *answer.mutable_leader() = self_;
-  for (const auto& arc : arcs_.all())
-    if (arc->serves() || arc->number == asked) answer.add_led(arc->number);
+  answer.mutable_epochs()->Resize(static_cast<int>(client_.arcs().count()), 0);
+  for (const auto& arc : arcs_.all()) {
+    if (!arc->serves() && arc->number != asked) continue;
+    answer.add_led(arc->number);
+    if (arc->raft)
+      answer.set_epochs(static_cast<int>(arc->number), static_cast<std::uint32_t>(epoch_of_term(arc->raft->term())));
+  }
   return answer;
 }
 

@@ -429,6 +429,11 @@ awaitable<Result<Reply>> TreeService::assert_opens(wire::AssertOpens request, Du
   Reply reply;
   if (client_.arc_of_ino(session) == arc && !request.transient() && news_.is_on())
     *reply.header.mutable_orphans() = news_.orphans();
+  if (client_.arc_of_ino(session) == arc) {
+    auto& drains = session_table_.update(session).drains;
+    drains.note_renewal(request.has_drained() ? std::optional(request.drained()) : std::nullopt);
+    reply.header.set_drain(drains.wanted());
+  }
   if (!request.has_locks()) co_return reply;
   CO_TRY_VOID(revoker_.renew(arc, session));
   wire::Query query;

@@ -27,6 +27,22 @@ void SessionEntry::InArc::note_list_of_opens(Time now) {
   if (now >= opens_listed + kSessionRenewEvery / 2) opens_listed_before = std::exchange(opens_listed, now);
 }
 
+wire::QueryAnswer::Drain SessionEntry::Drains::ask(std::uint64_t number) {
+  constexpr std::size_t kRememberedMax = 128;
+  if (!can_drain_) return wire::QueryAnswer::CANNOT_DRAIN;
+  if (const auto known = std::ranges::find(asked_, number); known != asked_.end())
+    return std::cmp_less(known - asked_.begin(), done_) ? wire::QueryAnswer::DRAINED : wire::QueryAnswer::DRAINING;
+  if (asked_.size() == kRememberedMax) *this = {};
+  asked_.push_back(number);
+  return wire::QueryAnswer::DRAINING;
+}
+
+void SessionEntry::Drains::note_renewal(std::optional<std::uint64_t> drained) {
+  can_drain_ = drained.has_value();
+  if (const auto known = std::ranges::find(asked_, drained.value_or(0)); known != asked_.end())
+    done_ = std::max(done_, static_cast<std::size_t>(known - asked_.begin()) + 1);
+}
+
 SessionEntry::InArc SessionEntry::in(ArcNumber arc) const {
   const auto found = arcs.find(arc);
   return found == arcs.end() ? InArc() : found->second;

@@ -7,11 +7,14 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <span>
+#include <vector>
 
 #include "daemon/node/shared/soft_state.h"
 #include "proto/client/session/safety_timeouts.h"
+#include "proto/wire/tree.pb.h"
 
 namespace chordfs {
 
@@ -54,7 +57,23 @@ struct SessionEntry {
     void note_list_of_opens(Time now);
   };
 
+  /// These are the requests to drain (wire::SessionState). Only the leader of the session's home knows them.
+  class Drains {
+   public:
+    wire::QueryAnswer::Drain ask(std::uint64_t number);
+    /// `drained` is as in wire::AssertOpens.
+    void note_renewal(std::optional<std::uint64_t> drained);
+    /// Returns the latest request, whose drain does for all earlier ones, or 0 if that is done.
+    std::uint64_t wanted() const { return done_ < asked_.size() ? asked_.back() : 0; }
+
+   private:
+    std::vector<std::uint64_t> asked_;
+    std::size_t done_ = 0;
+    bool can_drain_ = true;
+  };
+
   Renewals renewals;
+  Drains drains;
   Report report;
   std::map<ArcNumber, InArc> arcs;
   Time probed = kNever;  ///< The home was asked in the background. Time::max() until it has answered.

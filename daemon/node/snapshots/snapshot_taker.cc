@@ -8,9 +8,11 @@
 
 #include "daemon/node/snapshots/cut_gate.h"
 #include "proto/base/at_once.h"
+#include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/snapshots/catalog.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/settings.h"
 #include "proto/wire/times.h"
 
@@ -140,6 +142,15 @@ awaitable<Result<std::int64_t>> SnapshotTaker::cut(std::uint64_t number) {
   wire::Query query;
   query.mutable_find_leader();
   CO_TRY(const auto answers, co_await ask_all_leaders(client_, std::move(query)));
+  if (const auto first = first_cut_of(sum_of_epochs(answers)); number < first) {
+    REACHED("cuts enter a new recovery epoch");
+    CO_TRY_VOID(co_await change_settings(client_, [first](wire::RingSettings& settings) {
+      if (settings.last_cut() < first) settings.set_last_cut(first);
+      if (settings.decided_cut() < first) settings.set_decided_cut(first);
+      return Result<void>();
+    }));
+    co_return Error{Errc::stale, "the ring has been recovered since the last cut"};
+  }
   // A node has one gate, for all its arcs.
   Leaders leaders;
   for (const auto& answer : answers) {

@@ -6,6 +6,7 @@
 
 #include "proto/tree/admin/catalog_records.h"
 #include "proto/tree/admin/members.h"
+#include "proto/tree/records/state.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
 
@@ -52,7 +53,13 @@ Result<void> change_hold(const Records& records, const wire::ChangeSnapshots& ch
     return {Errc::not_permitted, "this needs a key from \"chordfs invite mirror\" for this directory"};
   const auto* hold = find_hold(settings, snapshot.id());
   if (hold == nullptr) return change.has_add() ? add_hold(records, change, now, settings) : Result<void>();
-  const bool is_own = key.empty() || hold->owner() == 0 || hold->owner() == owner_of_holds(change.holder().secret());
+  const auto& holder = change.holder();
+  const bool is_foreign_failback = hold->owner() == 0 && holder.former_owner() != hold->former_owner() &&
+                                   supports(level_of(records), feature::kMirrorKeys);
+  // Workers of version 0.4 send a secret and no proof. Their rounds go on, and the hold stays.
+  if (!key.empty() && is_foreign_failback && holder.former_owner() == 0 && !holder.secret().empty()) return {};
+  const bool is_own =
+      key.empty() || (hold->owner() == 0 ? !is_foreign_failback : hold->owner() == owner_of_holds(holder.secret()));
   if (!is_own || hold->snapshot().dir() != snapshot.dir() || hold->snapshot().name() != snapshot.name())
     return {Errc::not_permitted, "the snapshot is held by another mirror"};
   if (change.has_remove())

@@ -10,6 +10,7 @@
 #include "proto/tree/records/outcome.h"
 #include "proto/tree/records/state.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/mirrors.h"
 #include "proto/wire/rights.h"
 
 namespace chordfs::tree {
@@ -190,6 +191,30 @@ wire::Answer revoke(MutableRecords& records, std::int64_t now, const std::string
   note_event(records, now, by, "revoked " + name);
   return answer_with(*std::move(member));
 }
+
+wire::Answer change_mirror_key(MutableRecords& records, std::int64_t now, const std::string& by,
+                               const wire::KeyChange::MirrorKey& asked) {
+  auto sender = load<wire::Member>(records, member_key(asked.key()));
+  if (!sender || sender->mirror_of() == 0)
+    return refusal(Errc::not_permitted, "this needs a key from \"chordfs invite mirror\"");
+  if (sender->revoked() != 0) return {};
+  sender->set_mirror_owner(owner_of_holds(asked.secret()));
+  records.put(member_key(asked.key()), serialize(*sender));
+  if (!asked.retire()) return {};
+
+  std::vector<std::string> names;
+  const auto all = keys_with_prefix(member_key(""));
+  records.scan(all.from, all.to, [&](std::string_view, std::string_view value) {
+    wire::Member member;
+    CHECK(member.ParseFromArray(value.data(), static_cast<int>(value.size())), "a member does not parse");
+    if (member.revoked() == 0 && member.mirror_of() == sender->mirror_of() &&
+        member.mirror_owner() == sender->mirror_owner())
+      names.push_back(member.name());
+    return true;
+  });
+  for (const auto& name : names) revoke(records, now, by, name);
+  return {};
+}
 }  // namespace
 
 wire::Answer change_keys(const OwnArc& own_arc, MutableRecords& records, std::int64_t now,
@@ -212,6 +237,9 @@ wire::Answer change_keys(const OwnArc& own_arc, MutableRecords& records, std::in
     case wire::KeyChange::kWithdraw:
       if (!supports(level_of(records), feature::kTokenWithdrawal)) break;
       return withdraw(records, now, change.by(), change.withdraw());
+    case wire::KeyChange::kMirrorKey:
+      if (!supports(level_of(records), feature::kMirrorKeys)) break;
+      return change_mirror_key(records, now, change.by(), change.mirror_key());
     case wire::KeyChange::KIND_NOT_SET:
       break;
   }
