@@ -240,6 +240,20 @@ awaitable<void> Coherence::give_back(Recall recall) {
   if (recall.kind != RecallKind::all_dirty) co_await give_back_inode(recall.ino, recall.flushes());
 }
 
+awaitable<Result<void>> Coherence::drain() {
+  while (!started_) co_await starts_.wait();
+  core_.ancestors.forget();
+  co_await core_.changes.wait_for_earlier();
+  co_return co_await sync_all();
+}
+
+awaitable<Result<void>> Coherence::sync_all() {
+  auto done = co_await writes_.send_all();
+  if (auto flushed = co_await core_.delegations.flush_all(); done) done = std::move(flushed);
+  if (auto synced = co_await core_.client.sync_changes(); done) done = std::move(synced);
+  co_return done;
+}
+
 awaitable<void> Coherence::write_back(Recall recall) {
   const auto entry = writing_back_.insert(writing_back_.end(), {recall, core_.delegations.journal().end()});
   if (recall.kind == RecallKind::all_dirty)

@@ -51,8 +51,12 @@ class Coherence final : public LeaseHolder {
   /// No program here has the file open any more.
   void closed(const std::shared_ptr<InodeState>& inode);
 
+  /// Writes back all dirty data and the journal, and makes them durable.
+  awaitable<Result<void>> sync_all();
+
   bool recalled(Recall recall) override;
   awaitable<void> give_back(Recall recall) override;
+  awaitable<Result<void>> drain() override;
   std::set<Recall> flushing() const override { return flushing_; }
   void rolled_back(const Rollback& rollback) override;
   bool has_locks(Ino ino) override;

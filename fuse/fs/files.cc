@@ -304,6 +304,7 @@ awaitable<Result<void>> Files::end_repeated_write(Handle handle, CallNumber call
 awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source,
                                      const PageChanges* changes) {
   if (core_.outcomes.has(call)) co_return co_await end_repeated_write(handle, call, source);
+  const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(const auto file, find(handle));
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
   if (source == Source::mapping) file->inode->locks.note_mapped_write();
@@ -323,6 +324,7 @@ awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes 
 awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                       CallNumber call, Source source) {
   if (core_.outcomes.has(call)) co_return co_await end_repeated_write(handle, call, source);
+  const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(auto file, co_await usable(handle));
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
   // The first part pays for all, because a later charge could need a commit, which would tear the write apart.
@@ -385,6 +387,7 @@ awaitable<Result<void>> Files::sync(Ino ino, std::optional<Handle> handle, CallN
 
 awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
                                         CallNumber call) {
+  const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(auto file, co_await usable(handle));
   CO_TRY_VOID(co_await check_writable(*file->inode));
   co_return co_await holes_.allocate(file->inode, offset, length, how, call);
@@ -400,6 +403,7 @@ awaitable<Result<std::optional<std::uint64_t>>> Files::seek(Handle handle, std::
 
 awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
                                              std::uint64_t length, CallNumber call) {
+  const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(auto source, co_await usable(from));
   CO_TRY(auto target, co_await usable(to));
   CO_TRY_VOID(co_await check_writable(*target->inode));

@@ -45,14 +45,12 @@ class FileSystem::Impl {
     co_await core.client.close_session();
   }
 
-  /// Runs the change unless one of the inodes is in a mirror. A ring without mirrors pays for no further coroutine.
+  /// Runs the change unless one of the inodes is in a mirror.
   template <class T>
   awaitable<Result<T>> if_writable(std::array<Ino, 2> inodes, awaitable<Result<T>> change) {
-    return core.ancestors.may_be_read_only() ? check_and_run(inodes, std::move(change)) : std::move(change);
-  }
-  template <class T>
-  awaitable<Result<T>> check_and_run(std::array<Ino, 2> inodes, awaitable<Result<T>> change) {
-    for (const auto ino : inodes) CO_TRY_VOID(co_await core.ancestors.check_writable(ino));
+    const fs::ChangesInProgress::Change counted(core.changes);
+    if (core.ancestors.may_be_read_only())
+      for (const auto ino : inodes) CO_TRY_VOID(co_await core.ancestors.check_writable(ino));
     co_return co_await std::move(change);
   }
 
@@ -261,6 +259,10 @@ awaitable<Result<void>> FileSystem::check_writable(Ino ino) {
 bool FileSystem::is_in_snapshot(Ino ino) const {
   return impl_->core.metadata.is_read_only(ino);
 }
+SnapshotCut FileSystem::snapshot_of(Ino ino) const {
+  return impl_->core.metadata.snapshot_of(ino);
+}
+
 Ino FileSystem::origin_of(Ino ino) const {
   return impl_->core.metadata.origin_of(ino);
 }
@@ -350,10 +352,7 @@ awaitable<Result<void>> FileSystem::sync(Handle handle, Ino ino, CallNumber call
 }
 
 awaitable<Result<void>> FileSystem::sync_all(CallNumber call) {
-  auto done = co_await impl_->writes.send_all();
-  if (auto flushed = co_await impl_->core.delegations.flush_all(); done) done = std::move(flushed);
-  if (auto synced = co_await client().sync_changes(); done) done = std::move(synced);
-  CO_TRY_VOID(std::move(done));
+  CO_TRY_VOID(co_await impl_->coherence.sync_all());
   CO_TRY_VOID(impl_->core.abandoned.check(co_await asio::this_coro::cancellation_state));
   co_return impl_->core.errors.check_mount(call);
 }

@@ -205,6 +205,8 @@ class FileSystem {
   bool is_in_snapshot(Ino ino) const;
   /// The inode of today that one in a snapshot was.
   Ino origin_of(Ino ino) const;
+  /// The inode must lie in a snapshot.
+  SnapshotCut snapshot_of(Ino ino) const;
   /// Returns the inode number that programs see. In a snapshot it depends on the snapshot's name and not on its
   /// identity, so that a backup recognizes its files after the snapshot was taken anew.
   Ino st_ino_of(Ino ino) const;

@@ -7,6 +7,7 @@
 #include "proto/client/directory_reader.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/map_pages.h"
 #include "proto/wire/posix/names.h"
 
 namespace chordfs::fsck {
@@ -55,16 +56,12 @@ awaitable<Result<void>> walk_tree(ArcQueries& arcs,
 
 awaitable<Result<void>> for_each_map_page(ArcQueries& arcs, MapRange range,
                                           std::function<awaitable<Result<void>>(const Extents&)> visit) {
-  while (range.from < range.to) {
-    wire::Query query;
+  for (MapPages pages(range.ino, {range.from, range.to}); pages.has_next();) {
+    auto query = pages.next();
     query.set_at(range.cut);
-    query.mutable_read_map()->set_ino(range.ino);
-    query.mutable_read_map()->set_offset(range.from);
-    query.mutable_read_map()->set_length(range.to - range.from);
     CO_TRY(const auto page, co_await arcs.ask(arcs.client().arc_of_ino(range.ino), std::move(query)));
+    pages.advance(page);
     CO_TRY_VOID(co_await visit(page.extents()));
-    if (page.end() || page.extents().empty()) break;
-    range.from = page.extents().rbegin()->offset() + page.extents().rbegin()->length();
   }
   co_return Result<void>();
 }

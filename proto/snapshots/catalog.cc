@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
 #include "proto/tree/admin/snapshot_catalog.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/settings.h"
 
 namespace chordfs {
@@ -84,6 +86,26 @@ awaitable<Result<wire::RingSettings>> change_snapshots(RingClient& client, wire:
 
 wire::SnapshotTotals snapshot_totals(const wire::RingSettings& settings) {
   return lists_snapshots(settings) ? tree::ListedCatalog(settings).totals() : settings.totals();
+}
+
+std::uint64_t sum_of_epochs(const std::vector<wire::QueryAnswer>& leaders) {
+  std::uint64_t sum = 0;
+  for (const auto& leader : leaders)
+    for (const auto arc : leader.led())
+      if (std::cmp_less(arc, leader.epochs_size())) sum += leader.epochs(static_cast<int>(arc));
+  return sum;
+}
+
+awaitable<Result<std::uint64_t>> recovery_epoch(Client& client) {
+  wire::Query query;
+  query.mutable_find_leader();
+  const auto leaders = co_await ask_all_leaders(client, std::move(query));
+  const auto tells = [](const wire::QueryAnswer& leader) { return !leader.epochs().empty(); };
+  if (leaders && std::ranges::all_of(*leaders, tells)) co_return sum_of_epochs(*leaders);
+  // Nodes before version 0.5 answer only other nodes, and know no epochs. The last cut shows what is known.
+  if (leaders.code() != Errc::not_permitted && leaders.code() != Errc::bad_message) CO_TRY_VOID(leaders);
+  CO_TRY(const auto settings, co_await read_settings(client));
+  co_return epoch_of_cut(settings.last_cut());
 }
 
 awaitable<Result<std::vector<wire::Snapshot>>> list_snapshots(Client& client, std::uint64_t dir) {

@@ -9,7 +9,9 @@
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
-#include "proto/snapshots/tree_view.h"
+#include "proto/snapshots/catalog.h"
+#include "proto/snapshots/compare.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/posix/names.h"
 
 namespace chordfs {
@@ -19,27 +21,9 @@ constexpr std::size_t kComparedAtOnce = 16, kArcsAskedAtOnce = 64;
 
 using Kind = Difference::Kind;
 
-bool has_same_contents(const wire::Attr& older, const wire::Attr& newer) {
-  return older.mtime() == newer.mtime() && (is_directory(older) || older.size() == newer.size());
-}
-
-/// Every change of an inode moves its ctime, except for a new access time.
-bool is_same(const wire::Attr& older, const wire::Attr& newer) {
-  return older.ino() == newer.ino() && older.ctime() == newer.ctime() && has_same_contents(older, newer);
-}
-
-bool has_same_rights(const wire::Attr& older, const wire::Attr& newer) {
-  const auto rights = [](const wire::Attr& attr) {
-    return std::tuple(attr.mode(), attr.uid(), attr.gid(), attr.flags());
-  };
-  return rights(older) == rights(newer);
-}
-
-template <class Messages>
-bool are_equal(const Messages& older, const Messages& newer) {
-  return std::equal(older.begin(), older.end(), newer.begin(), newer.end(), [](const auto& one, const auto& other) {
-    return one.SerializeAsString() == other.SerializeAsString();
-  });
+/// A file that was only defragmented or delegated has another version, and the same ctime.
+bool has_plainly_changed(const wire::Attr& older, const wire::Attr& newer) {
+  return older.ino() != newer.ino() || older.ctime() != newer.ctime() || !differing_attributes(older, newer).empty();
 }
 
 class TreeDiff {
@@ -61,6 +45,7 @@ class TreeDiff {
       CO_TRY_VOID(co_await for_all(level.size(), [&](std::size_t i) { return walk(level[i]); }));
       CO_TRY_VOID(co_await find_renames());
     }
+    CO_TRY_VOID(co_await compare_doubtful());
     add_departures();
     if (options_.links) CO_TRY_VOID(co_await add_links());
     if (!options_.walks && (older_.lacks_names() || newer_.lacks_names()))
@@ -85,6 +70,10 @@ class TreeDiff {
     std::string path;
     wire::Attr attr;
   };
+  struct Doubtful {
+    std::string path;
+    wire::Attr older, newer;
+  };
   using OldName = std::pair<std::uint64_t, std::string>;
 
   awaitable<Result<void>> for_all(std::size_t count, std::function<awaitable<Result<void>>(std::size_t)> work) {
@@ -98,7 +87,25 @@ class TreeDiff {
 
   /// `older` is empty if the name is new.
   void note(const std::string& path, const wire::Attr& older, const wire::Attr& newer) {
-    const bool differs = !is_same(older, newer);
+    const bool differs = has_plainly_changed(older, newer);
+    if (differs || is_untouched(older, newer) || is_directory(newer))
+      list(path, older, newer, differs);
+    else
+      doubtful_.push_back({path, older, newer});
+    descend(path, older, newer);
+  }
+
+  awaitable<Result<void>> compare_doubtful() {
+    return for_all(doubtful_.size(), [this](std::size_t i) -> awaitable<Result<void>> {
+      const auto& [path, older, newer] = doubtful_[i];
+      if (has_enough()) co_return Result<void>();
+      CO_TRY(const bool is_equal, co_await are_equal({older_, older}, {newer_, newer}));
+      list(path, older, newer, !is_equal);
+      co_return Result<void>();
+    });
+  }
+
+  void list(const std::string& path, const wire::Attr& older, const wire::Attr& newer, bool differs) {
     if (options_.links && !is_directory(newer) && newer.nlink() > 1) {
       if (differs)
         listed_with_links_.emplace(newer.ino(), newer.type());
@@ -107,7 +114,6 @@ class TreeDiff {
     }
     if (differs)
       found_.push_back({older.ino() == 0 ? Kind::added : Kind::changed, path.empty() ? "." : path, newer.type()});
-    descend(path, older, newer);
   }
 
   void compare(const Directories& dirs, TreeView::Entries older, const TreeView::Entries& newer) {
@@ -140,7 +146,7 @@ class TreeDiff {
   }
 
   awaitable<Result<void>> compare_changed_names() {
-    CO_TRY(const auto changed, co_await list_changed_names(client_, options_));
+    CO_TRY(const auto changed, co_await list_changed_names(client_, options_, {&older_, &newer_}));
     auto next = changed.begin();
     co_return co_await for_all(changed.size(), [&](std::size_t) -> awaitable<Result<void>> {
       const auto& [dir, hashes] = *next++;
@@ -179,29 +185,6 @@ class TreeDiff {
     co_return lost;
   }
 
-  /// A rename moves the ctime too, so everything else is compared. Equal extents mean equal bytes.
-  awaitable<Result<bool>> is_only_renamed(const wire::Attr& older, const wire::Attr& newer) {
-    if (!has_same_contents(older, newer) || !has_same_rights(older, newer)) co_return false;
-    wire::Query query;
-    query.mutable_get_inode()->set_ino(newer.ino());
-    query.mutable_get_inode()->set_with_xattrs(true);
-    for (;;) {
-      CO_TRY(const auto then, co_await older_.ask_about(newer.ino(), query));
-      CO_TRY(const auto now, co_await newer_.ask_about(newer.ino(), query));
-      if (!then || !now || !are_equal(then->inode().xattrs(), now->inode().xattrs()) ||
-          then->inode().inline_data() != now->inode().inline_data() || !are_equal(then->extents(), now->extents()) ||
-          then->end() != now->end())
-        co_return false;
-      if (newer.type() != wire::FILE_REGULAR || (query.has_read_map() && (now->end() || now->extents().empty())))
-        co_return true;
-      auto& next = *query.mutable_read_map();
-      next.set_ino(newer.ino());
-      next.set_length(newer.size());
-      if (!now->extents().empty())
-        next.set_offset(now->extents().rbegin()->offset() + now->extents().rbegin()->length());
-    }
-  }
-
   /// Directories go first. Files wait until all new names are known, so that hard links pair up in the order of paths.
   awaitable<Result<void>> find_renames() {
     std::map<std::uint64_t, std::vector<Move>> by_inode;
@@ -225,7 +208,7 @@ class TreeDiff {
         const auto& [name, older] = lost[i];
         renamed_.emplace(name.dir, name.name);
         found_.push_back({Kind::renamed, path, attr.type(), name.path});
-        CO_TRY(const bool is_unchanged, co_await is_only_renamed(older, attr));
+        CO_TRY(const bool is_unchanged, co_await are_equal({older_, older}, {newer_, attr}));
         if (!is_unchanged) found_.push_back({Kind::changed, path, attr.type()});
         descend(path, older, attr);
       }
@@ -267,6 +250,7 @@ class TreeDiff {
   TreeView older_, newer_;
   std::vector<Directories> next_level_;
   std::vector<Difference> found_;
+  std::vector<Doubtful> doubtful_;
   std::vector<Move> arrivals_;
   std::map<OldName, Move> departures_;
   std::set<OldName> renamed_;
@@ -276,7 +260,7 @@ class TreeDiff {
 
 }  // namespace
 
-awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options) {
+awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options, DiffViews views) {
   // `chordfs recover` may undo half of a rename. The index then misses the names that an inode does not know of.
   CO_TRY(const auto settings, co_await read_settings(client));
   if (settings.needs_verify()) co_return Error{Errc::not_supported, "the ring has to be verified first"};
@@ -286,6 +270,10 @@ awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions o
   wanted.set_dir(options.dir);
   wanted.set_from(is_reversed ? options.newer : options.older);
   wanted.set_to(is_reversed ? options.older : options.newer);
+  if (is_reversed) std::swap(views.older, views.newer);
+  CO_TRY(const auto epoch, co_await recovery_epoch(client));
+  if (epoch_of_cut(wanted.from()) < epoch)
+    co_return Error{Errc::not_supported, "the ring has been recovered since the snapshot"};
   if (options.newer == 0) first.set_flush(client.runtime().random() | 1U);
   ChangedNames changed;
   std::size_t count = 0;
@@ -293,6 +281,8 @@ awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions o
     for (auto query = first;;) {
       CO_TRY(const auto page, co_await client.query(static_cast<ArcNumber>(arc), query));
       for (const auto& name : page.names()) count += changed[name.dir()].insert(name.hash()).second ? 1 : 0;
+      if (views.older != nullptr) views.older->learn(page.directories_from());
+      if (views.newer != nullptr) views.newer->learn(page.directories_to());
       if (count > options.names_max) co_return Error{Errc::not_supported, "too many names have changed"};
       if (page.end()) co_return Result<void>();
       query.mutable_list_changes()->set_after(page.go_on_from());

@@ -1,5 +1,5 @@
 #pragma once
-// diff_trees() compares a directory at two cuts, by metadata alone. It asks each arc which names have changed
+// diff_trees() compares a directory at two cuts (compare.h). It asks each arc which names have changed
 // (proto/tree/lifetime/changes.h), and reads only those. Directories that are new or were moved in are walked, and so
 // is the whole tree if a snapshot is older than the index. Thread: the Runtime's. Errors: bad_handle (a snapshot was
 // removed); those of Client. Memory: in proportion to the changes, and to the widest level of the directories that are
@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "proto/client/client.h"
+#include "proto/snapshots/tree_view.h"
 
 namespace chordfs {
 
@@ -36,7 +36,7 @@ struct DiffOptions {
   /// renamed directory is listed only if it differs, under its new path.
   bool renames = false;
   bool walks = false;  ///< The index is not used.
-  /// If more names than this have changed in the ring, the tree is walked.
+  /// If more names than this have changed, the tree is walked.
   std::size_t names_max = SIZE_MAX;
   /// The comparison may end once it has found so many differences. This does not go with `renames` or `links`.
   std::size_t enough = SIZE_MAX;
@@ -44,9 +44,13 @@ struct DiffOptions {
 
 /// The hashes of names, by directory.
 using ChangedNames = std::map<std::uint64_t, std::set<std::uint64_t>>;
-/// Returns the names that may differ, also some outside the directory. not_supported: only a walk can tell, or there
-/// are more than `names_max`.
-awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options);
+/// These views of the two cuts learn the paths that come with the names.
+struct DiffViews {
+  TreeView *older = nullptr, *newer = nullptr;
+};
+/// Returns the names that may differ in the directories that are inside at both cuts, and perhaps others.
+/// not_supported: only a walk can tell, or there are more than `names_max`.
+awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions options, DiffViews views = {});
 
 /// Returns the differences in the order of their paths. Everything below an added directory is listed, and nothing
 /// below a removed one.

@@ -1,6 +1,7 @@
 #include "proto/snapshots/tree_view.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "proto/base/at_once.h"
 #include "proto/wire/limits.h"
@@ -44,7 +45,14 @@ awaitable<Result<std::optional<wire::QueryAnswer>>> TreeView::ask_about(std::uin
   auto answer = co_await client_.query(client_.arc_of_ino(ino), std::move(query));
   if (is_removed(answer.code())) co_return std::optional<wire::QueryAnswer>();
   if (!answer) co_return answer.error();
+  if (meter_) CO_TRY_VOID(co_await meter_(answer->ByteSizeLong()));
   co_return std::optional(*std::move(answer));
+}
+
+awaitable<Result<wire::QueryAnswer>> TreeView::ask_existing(std::uint64_t ino, wire::Query query) {
+  CO_TRY(auto answer, co_await ask_about(ino, std::move(query)));
+  if (!answer) co_return Error{Errc::bad_handle, "the snapshot was removed"};
+  co_return *std::move(answer);
 }
 
 awaitable<Result<wire::QueryAnswer>> TreeView::page(std::uint64_t dir, std::uint64_t after, std::uint32_t entries_max) {
@@ -55,6 +63,7 @@ awaitable<Result<wire::QueryAnswer>> TreeView::page(std::uint64_t dir, std::uint
   read.set_entries_max(entries_max);
   read.set_plus(true);
   auto answer = co_await directories_.query(std::move(query));
+  if (answer && meter_) CO_TRY_VOID(co_await meter_(answer->ByteSizeLong()));
   // Programs may remove a live directory while it is read.
   if (cut_ != 0 || !is_removed(answer.code())) co_return answer;
   wire::QueryAnswer empty;
@@ -134,9 +143,41 @@ awaitable<Result<std::string>> TreeView::name_in(wire::NamePlace place, std::uin
   co_return std::string();
 }
 
+void TreeView::add_directory(wire::DirectoryName directory) {
+  const auto parent = known_.find(directory.parent());
+  if (directory.dir() == top_ || (directory.parent() != top_ && (parent == known_.end() || !parent->second))) return;
+  if (known_.try_emplace(directory.dir(), inside_.size()).second) inside_.push_back(std::move(directory));
+}
+
+std::string TreeView::known_path(std::uint64_t dir) const {
+  std::vector<std::string_view> names;
+  while (dir != top_) {
+    const auto& directory = inside_[known_.at(dir).value_or(0)];
+    names.emplace_back(directory.name());
+    dir = directory.parent();
+  }
+  std::string path;
+  for (const auto name : std::views::reverse(names)) path.append(path.empty() ? "" : "/").append(name);
+  return path;
+}
+
+TreeView::Directories TreeView::directories(std::size_t most) const {
+  return {inside_.begin(), inside_.begin() + static_cast<std::ptrdiff_t>(std::min(most, inside_.size()))};
+}
+
+void TreeView::learn(const Directories& directories) {
+  for (const auto& directory : directories) add_directory(directory);
+}
+
+void TreeView::trim_paths(std::size_t most) {
+  if (known_.size() <= most) return;
+  known_.clear();
+  inside_.clear();
+}
+
 awaitable<Result<std::optional<std::string>>> TreeView::path_of(std::uint64_t dir) {
   std::vector<wire::Attr> way;
-  for (std::set<std::uint64_t> seen; !paths_.contains(dir);) {
+  for (std::set<std::uint64_t> seen; dir != top_ && !known_.contains(dir);) {
     std::optional<wire::QueryAnswer> found;
     if (dir != kRootIno && seen.insert(dir).second) {
       CO_TRY(found, co_await inode(dir));
@@ -144,22 +185,30 @@ awaitable<Result<std::optional<std::string>>> TreeView::path_of(std::uint64_t di
     const bool is_linked = found && found->inode().attr().nlink() > 0;
     if (!is_linked || !found->inode().attr().has_name_hash()) {
       lacks_names_ = lacks_names_ || is_linked;
-      paths_.try_emplace(dir);
+      known_.try_emplace(dir);
       break;
     }
     way.push_back(found->inode().attr());
     dir = way.back().parent();
   }
-  auto path = paths_.at(dir);
+  auto path = dir == top_ || known_.at(dir) ? std::optional(known_path(dir)) : std::nullopt;
   for (; !way.empty(); way.pop_back()) {
+    wire::DirectoryName directory;
+    directory.set_dir(way.back().ino());
+    directory.set_parent(way.back().parent());
     if (path) {
       wire::NamePlace place;
-      place.set_dir(way.back().parent());
+      place.set_dir(directory.parent());
       place.set_hash(way.back().name_hash());
-      CO_TRY(const auto name, co_await name_in(std::move(place), way.back().ino()));
-      path = name.empty() ? std::nullopt : std::optional(path_below(*path, name));
+      CO_TRY(*directory.mutable_name(), co_await name_in(std::move(place), directory.dir()));
     }
-    paths_.try_emplace(way.back().ino(), path);
+    if (path && !directory.name().empty()) {
+      path->append(path->empty() ? "" : "/").append(directory.name());
+      add_directory(std::move(directory));
+    } else {
+      path.reset();
+      known_.try_emplace(directory.dir());
+    }
   }
   co_return path;
 }

@@ -5,10 +5,12 @@
 // can so seem to have been inside. Each parent pointer is therefore confirmed by the parent's entry, from the top down.
 // Thread: the Runtime's. Errors: those of Client. Memory: in proportion to the directories whose path was asked for.
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "proto/client/client.h"
@@ -24,9 +26,15 @@ class TreeView {
     std::string name, path;
   };
 
-  /// `cut` 0 stands for now.
-  TreeView(Client& client, std::uint64_t top, std::uint64_t cut) : client_(client), top_(top), cut_(cut) {}
+  using Directories = google::protobuf::RepeatedPtrField<wire::DirectoryName>;
+  /// This gets the size of each answer. It may wait, and its error is that of the call.
+  using Meter = std::function<awaitable<Result<void>>(std::uint64_t bytes)>;
 
+  /// `cut` 0 stands for now.
+  TreeView(Client& client, std::uint64_t top, std::uint64_t cut, Meter meter = {})
+      : client_(client), top_(top), cut_(cut), meter_(std::move(meter)) {}
+
+  Client& client() const { return client_; }
   std::uint64_t cut() const { return cut_; }
   /// Fails with bad_handle once the snapshot is removed. What was read before a success is right.
   awaitable<Result<wire::Attr>> top();
@@ -41,16 +49,18 @@ class TreeView {
   awaitable<Result<Entries>> find(std::uint64_t dir, const std::set<std::uint64_t>& hashes);
   /// The top has the empty path. Returns nothing for a directory outside of it.
   awaitable<Result<std::optional<std::string>>> path_of(std::uint64_t dir);
-  /// Has the answers of path_of(), and those for the directories above.
-  const std::map<std::uint64_t, std::optional<std::string>>& paths() const { return paths_; }
-  /// Forgets these if there are more than so many.
-  void trim_paths(std::size_t most) {
-    if (paths_.size() > most) paths_ = {{top_, ""}};
-  }
+  /// Returns the directories below the top that path_of() has met, each after its parent.
+  Directories directories(std::size_t most = SIZE_MAX) const;
+  /// Takes over what another view of the same cut has returned.
+  void learn(const Directories& directories);
+  /// Forgets the directories if there are more than so many.
+  void trim_paths(std::size_t most);
   /// Returns the inode's names below the top.
   awaitable<Result<std::vector<Name>>> names_of(std::uint64_t ino, std::size_t most = SIZE_MAX);
   /// Returns nothing if there is no such inode.
   awaitable<Result<std::optional<wire::QueryAnswer>>> ask_about(std::uint64_t ino, wire::Query query);
+  /// An inode that a snapshot has listed can be missing only because the snapshot was removed: that is bad_handle.
+  awaitable<Result<wire::QueryAnswer>> ask_existing(std::uint64_t ino, wire::Query query);
   /// Returns true if a directory did not know its name, so that paths may have been missed.
   bool lacks_names() const { return lacks_names_; }
 
@@ -62,21 +72,21 @@ class TreeView {
   awaitable<Result<Entries>> list(std::uint64_t dir, const std::set<std::uint64_t>* only);
   /// Returns the inode's name with this hash in the directory, or the empty string.
   awaitable<Result<std::string>> name_in(wire::NamePlace place, std::uint64_t ino);
+  void add_directory(wire::DirectoryName directory);
+  std::string known_path(std::uint64_t dir) const;
 
   Client& client_;
   const std::uint64_t top_, cut_;
-  std::map<std::uint64_t, std::optional<std::string>> paths_{{top_, ""}};
+  const Meter meter_;
+  std::vector<wire::DirectoryName> inside_;
+  /// This has a directory's place in `inside_`, or nothing if it lies outside. The top is not listed.
+  std::map<std::uint64_t, std::optional<std::size_t>> known_;
   DirectoryReader directories_{client_, cut_, top_};
   bool lacks_names_ = false;
 };
 
 inline bool is_directory(const wire::Attr& attr) {
   return attr.type() == wire::FILE_DIRECTORY;
-}
-
-/// Compares mode, owner and modification time.
-inline bool has_same_attributes(const wire::Attr& a, const wire::Attr& b) {
-  return a.mode() == b.mode() && a.uid() == b.uid() && a.gid() == b.gid() && a.mtime() == b.mtime();
 }
 
 std::string path_below(const std::string& dir, const std::string& name);

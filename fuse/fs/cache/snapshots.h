@@ -33,6 +33,7 @@ class Snapshots {
   bool is_list(Ino ino) const { return has(ino) && numbers_.at(ino).what.snapshot == 0; }
   /// The inode of today that this one was.
   Ino origin_of(Ino ino) const { return has(ino) ? numbers_.at(ino).what.ino : ino; }
+  SnapshotCut snapshot_of(Ino ino) const { return {numbers_.at(ino).what.top, numbers_.at(ino).what.cut}; }
   /// See FileSystem::st_ino_of().
   Ino st_ino_of(Ino ino) const;
   /// The attributes of the list of this directory's snapshots.

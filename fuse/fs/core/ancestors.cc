@@ -25,12 +25,15 @@ awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::* wan
     if ((level & (level - 1)) == 0) mark = ino;
     const auto* cached = loops == 0 ? known_.find(ino) : nullptr;
     Known known = cached != nullptr ? *cached : Known{};
-    if (const auto now = client_.runtime().now(); cached == nullptr || now >= known.asked + kAncestorsKnownFor) {
+    if (const auto now = client_.runtime().now();
+        cached == nullptr || now >= known.asked + kAncestorsKnownFor || known.generation != generation_) {
+      const auto generation = generation_;
       const auto attr = co_await metadata_.get_attr(ino);
       if (!attr && attr.code() != Errc::bad_handle) co_return attr.error();
       known = attr && attr->nlink() > 0 ? Known{ino != kRootIno ? attr->parent() : 0, attr->has_quota(),
                                                 attr->read_only(), attr->has_snapshots(), now}
                                         : Known{.asked = now};
+      known.generation = generation;
       known_.put(ino, known);
     }
     if (known.*wanted) dirs.push_back(ino);

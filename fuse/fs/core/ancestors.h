@@ -22,6 +22,8 @@ class Ancestors {
   bool may_be_read_only() const { return has_limits_ && client_.has_mirrors(); }
   /// This mount has moved the inode.
   void moved(Ino ino) { known_.erase(ino); }
+  /// Walks that begin from now on use nothing that was asked for before.
+  void forget() { ++generation_; }
 
   /// Returns the directory itself and those above it, as far as they have quotas.
   awaitable<Result<std::vector<Ino>>> with_quota(Ino dir);
@@ -35,12 +37,14 @@ class Ancestors {
     Ino parent = 0;  ///< 0: the chain ends here.
     bool has_quota = false, is_read_only = false, has_snapshots = false;
     Time asked{};
+    std::uint64_t generation = 0;
   };
   awaitable<Result<std::vector<Ino>>> select(Ino ino, bool Known::* wanted);
 
   Client& client_;
   MetadataStore& metadata_;
   Lru<Ino, Known> known_;
+  std::uint64_t generation_ = 0;
   bool has_limits_ = true;
 };
 

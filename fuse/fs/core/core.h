@@ -10,6 +10,7 @@
 #include "fuse/fs/cache/names.h"
 #include "fuse/fs/cache/prefetch_budget.h"
 #include "fuse/fs/core/ancestors.h"
+#include "fuse/fs/core/changes_in_progress.h"
 #include "fuse/fs/core/mapped_writes.h"
 #include "fuse/fs/core/metadata_store.h"
 #include "fuse/fs/core/trash_wait.h"
@@ -61,6 +62,7 @@ class Core {
   Delegations delegations;
   MetadataStore metadata;
   Ancestors ancestors{client, metadata, sizes.directories};
+  ChangesInProgress changes;
   TrashWait trash{client};
 };
 

@@ -82,6 +82,7 @@ class MetadataStore {
   wire::Attr snapshots_of(Ino dir) { return snapshots_.list_of(dir); }
   /// Returns the live inode of which this one is a snapshot.
   Ino origin_of(Ino ino) const { return snapshots_.origin_of(ino); }
+  SnapshotCut snapshot_of(Ino ino) const { return snapshots_.snapshot_of(ino); }
   Ino st_ino_of(Ino ino) const { return snapshots_.st_ino_of(ino); }
   void forget_snapshot_inodes(const std::function<bool(Ino)>& is_in_use) { snapshots_.tidy(is_in_use); }
 

@@ -122,14 +122,13 @@ awaitable<void> Compactor::retry(Ino ino, Count failed) {
   start(ino);
 }
 
-awaitable<Result<wire::QueryAnswer>> Compactor::read_map(Ino ino, std::uint64_t from, std::uint64_t to) {
-  wire::Query query;
-  auto& read = *query.mutable_read_map();
-  read.set_ino(ino);
-  read.set_offset(from);
-  read.set_length(to - from);
-  read.set_extents_max(2 * kExtentsPerRewrite);
-  return core_.metadata.ask(ino, std::move(query));
+awaitable<Result<wire::QueryAnswer>> Compactor::read_page(MapPages& pages) {
+  auto query = pages.next();
+  const auto ino = query.read_map().ino();
+  query.mutable_read_map()->set_extents_max(2 * kExtentsPerRewrite);
+  CO_TRY(auto page, co_await core_.metadata.ask(ino, std::move(query)));
+  pages.advance(page);
+  co_return page;
 }
 
 awaitable<Result<std::set<std::string>>> Compactor::choose_victims(Ino ino, std::uint64_t slack) {
@@ -137,13 +136,11 @@ awaitable<Result<std::set<std::string>>> Compactor::choose_victims(Ino ino, std:
     std::uint64_t live = 0, length = 0;
   };
   std::map<std::string, Use> blocks;
-  for (std::uint64_t from = 0;;) {
-    CO_TRY(const auto page, co_await read_map(ino, from, kFileBytesMax));
+  for (MapPages pages(ino, {}); pages.has_next();) {
+    CO_TRY(const auto page, co_await read_page(pages));
     for (const auto& extent : page.extents())
       if (!extent.block().empty())
         blocks[extent.block()] = {blocks[extent.block()].live + extent.length(), extent.block_length()};
-    if (page.end() || page.extents().empty()) break;
-    from = end_in_file(*page.extents().rbegin());
   }
   std::uint64_t live = 0, stored = 0;
   std::multimap<double, const std::pair<const std::string, Use>*> by_use;
@@ -176,8 +173,8 @@ awaitable<Result<bool>> Compactor::rewrite_range(Ino ino, RangeSet::Range range)
 awaitable<Result<bool>> Compactor::rewrite_blocks(Ino ino, RangeSet::Range range,
                                                   const std::set<std::string>* victims) {
   bool is_complete = true;
-  for (auto from = range.from; from < range.to;) {
-    CO_TRY(const auto page, co_await read_map(ino, from, range.to));
+  for (MapPages pages(ino, {range.from, range.to}); pages.has_next();) {
+    CO_TRY(const auto page, co_await read_page(pages));
     std::vector<Extents> batches;
     // The bytes of a range will be read together, like those of a stream.
     const auto block_bytes = victims != nullptr ? kWriteBlockBytes : kStreamBlockBytes;
@@ -196,8 +193,6 @@ awaitable<Result<bool>> Compactor::rewrite_blocks(Ino ino, RangeSet::Range range
       CO_TRY(const bool is_rewritten, co_await rewrite(ino, std::move(batch)));
       is_complete = is_complete && is_rewritten;
     }
-    if (page.end() || page.extents().empty()) break;
-    from = end_in_file(*page.extents().rbegin());
   }
   co_return is_complete;
 }
@@ -282,7 +277,8 @@ awaitable<Result<bool>> Compactor::rewrite(Ino ino, Extents extents) {
 awaitable<Result<Compactor::Outcome>> Compactor::commit(Ino ino, const Extents& extents, const wire::Extent& copy) {
   const auto inode = core_.inodes.find(ino);
   const auto turn = inode ? co_await inode->committing.acquire() : Semaphore::Hold();
-  CO_TRY(const auto map, co_await read_map(ino, extents.front().offset(), end_in_file(extents.back())));
+  MapPages pages(ino, {extents.front().offset(), end_in_file(extents.back())});
+  CO_TRY(const auto map, co_await read_page(pages));
   const auto& attr = map.inode().attr();
   const bool is_writer = attr.writer() == core_.client.last_session();
   // Another mount's writes must not wait for this.

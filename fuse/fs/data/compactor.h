@@ -16,6 +16,7 @@
 #include "fuse/fs/data/commit_plan.h"
 #include "proto/base/lru.h"
 #include "proto/base/range_set.h"
+#include "proto/wire/map_pages.h"
 
 namespace chordfs::fs {
 
@@ -43,7 +44,7 @@ class Compactor {
   /// so often that some of it was left.
   awaitable<Result<bool>> rewrite_range(Ino ino, RangeSet::Range range);
   /// Returns the first page of the map of these bytes.
-  awaitable<Result<wire::QueryAnswer>> read_map(Ino ino, std::uint64_t from, std::uint64_t to);
+  awaitable<Result<wire::QueryAnswer>> read_page(MapPages& pages);
 
  private:
   struct Count {

@@ -85,7 +85,8 @@ awaitable<void> Defragmenter::finish(Ino ino) {
 awaitable<Result<bool>> Defragmenter::defragment(Ino ino, File& file) {
   const auto from = file.ranges.all().front().from;
   const RangeSet::Range range{from, from + kDefragmentRangeBytes};
-  CO_TRY(const auto map, co_await compactor_.read_map(ino, range.from, range.to));
+  MapPages pages(ino, {range.from, range.to});
+  CO_TRY(const auto map, co_await compactor_.read_page(pages));
   const auto& attr = map.inode().attr();
   if (std::exchange(file.ctime, attr.ctime()) != attr.ctime() && attr.writer() != core_.client.last_session())
     co_return false;

@@ -8,6 +8,7 @@
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/map_pages.h"
 #include "proto/wire/posix/preallocation.h"
 
 namespace chordfs::fs {
@@ -108,13 +109,11 @@ awaitable<Result<std::uint64_t>> Quotas::added_by(std::shared_ptr<InodeState> fi
   const auto [begin, end] = change.range;
   wire::Attr attr;
   std::uint64_t before = 0, after = 0;
-  for (auto from = begin;;) {
-    wire::Query query;
-    auto& read = *query.mutable_read_map();
-    read.set_ino(file->ino);
-    read.set_offset(from);
-    read.set_length(end - from);
-    CO_TRY(const auto page, co_await core_.metadata.ask(file->ino, std::move(query)));
+  MapPages pages(file->ino, {begin, end});
+  do {
+    const auto from = pages.offset();
+    CO_TRY(const auto page, co_await core_.metadata.ask(file->ino, pages.next()));
+    pages.advance(page);
     attr = page.inode().attr();
     core_.attrs.update(attr);
     if (page.has_inline()) {
@@ -122,12 +121,9 @@ awaitable<Result<std::uint64_t>> Quotas::added_by(std::shared_ptr<InodeState> fi
       before += not_preallocated(attr, from, std::min(end, held));
       if (pays_for_gap(*file, change)) after += not_preallocated(attr, held, from);
     }
-    for (const auto& extent : page.extents()) {
-      from = extent.offset() + extent.length();
-      before += not_preallocated(attr, extent.offset(), from);
-    }
-    if (page.end() || page.extents().empty() || from >= end) break;
-  }
+    for (const auto& extent : page.extents())
+      before += not_preallocated(attr, extent.offset(), extent.offset() + extent.length());
+  } while (pages.has_next());
   for (const auto& [from, to] : change.filled) after += not_preallocated(attr, from, to);
   co_return after - std::min(after, before);
 }

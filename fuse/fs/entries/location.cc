@@ -9,12 +9,13 @@
 #include "fuse/fs/entries/xattrs.h"
 #include "proto/client/routing/holders.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/wire/map_pages.h"
 
 namespace chordfs::fs {
 
 namespace {
 /// How much of a file's map is searched for its blocks, and how many of their arcs are looked up in the ring.
-constexpr std::uint64_t kMapBytesShown = std::uint64_t{1} << 30;
+constexpr int kMapPagesShown = 16;
 constexpr std::size_t kBlockArcsShown = 8;
 
 std::string text(const Location& location) {
@@ -33,24 +34,20 @@ struct Blocks {
 
 awaitable<Result<Blocks>> find_blocks(Core& core, wire::Attr attr) {
   Blocks blocks;
-  auto end = std::min<std::uint64_t>(attr.size(), kMapBytesShown);
-  blocks.all = end == attr.size();
-  for (std::uint64_t at = 0; at < end; at += kMapPieceBytes) {
-    wire::Query query;
-    auto& read = *query.mutable_read_map();
-    read.set_ino(attr.ino());
-    read.set_offset(at);
-    read.set_length(kMapPieceBytes);
-    CO_TRY(auto answer, co_await core.metadata.ask(attr.ino(), std::move(query)));
-    for (const auto& extent : answer.extents())
+  MapPages pages(attr.ino(), {.to = attr.size()});
+  for (int read = 0; pages.has_next() && read < kMapPagesShown; ++read) {
+    CO_TRY(const auto page, co_await core.metadata.ask(attr.ino(), pages.next()));
+    pages.advance(page);
+    for (const auto& extent : page.extents())
       if (!extent.block().empty()) blocks.extents.emplace(extent.block(), extent);
   }
+  blocks.all = !pages.has_next();
   co_return blocks;
 }
 
 awaitable<Result<std::string>> describe_blocks(Core& core, wire::Attr attr) {
   CO_TRY(auto blocks, co_await find_blocks(core, std::move(attr)));
-  if (blocks.extents.empty()) co_return "blocks: none, the contents are in the inode\n";
+  if (blocks.extents.empty() && blocks.all) co_return "blocks: none, the contents are in the inode\n";
   std::map<ArcNumber, std::vector<wire::Extent>> arcs;
   for (auto& [block, extent] : blocks.extents) arcs[core.client.arc_of_block(block)].push_back(std::move(extent));
 
