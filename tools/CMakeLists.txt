@@ -1,3 +1,4 @@
+add_subdirectory(tree)
 add_subdirectory(mirror)
 add_subdirectory(cli)
 add_subdirectory(csi)

@@ -1,10 +1,13 @@
 # Each library is one translation unit: several of them compile side by side.
+chordfs_library(chordfs_cli_output
+  SOURCES output/circle.cc output/progress.cc output/screen.cc output/streams.cc output/table.cc output/text.cc output/times.cc
+  DEPENDS chordfs_client Boost::json)
+
 chordfs_library(chordfs_cli_frame
   SOURCES frame/known_nodes.cc frame/local_file.cc frame/node_file.cc frame/session.cc frame/subcommand.cc
-    frame/subprocess.cc frame/suggestion.cc frame/transfer.cc frame/tree.cc frame/where.cc
-    output/circle.cc output/progress.cc output/screen.cc output/streams.cc output/table.cc output/text.cc output/times.cc
+    frame/subprocess.cc frame/suggestion.cc frame/transfer.cc frame/where.cc
     reports/activity.cc reports/examination.cc reports/health.cc reports/layouts.cc reports/nodes.cc
-  DEPENDS chordfs_fs chordfs_overview chordfs_client chordfs_command_line Boost::json)
+  DEPENDS chordfs_command_line chordfs_overview chordfs_tree_tools)
 
 chordfs_library(chordfs_cli_inspect
   SOURCES files/cat.cc files/get.cc files/ls.cc files/mkdir.cc files/mv.cc files/put.cc files/rm.cc
@@ -22,9 +25,12 @@ chordfs_library(chordfs_cli_admin
 
 chordfs_library(chordfs_cli_retention
   SOURCES retention/du.cc retention/keep_deleted.cc retention/quota.cc retention/removed.cc retention/restore.cc
-    retention/restore_choice.cc retention/roll_back.cc retention/roll_back_plan.cc retention/snapshot.cc
-    retention/sums.cc retention/trash.cc
-    volumes/child_call.cc volumes/volume_layout.cc volumes/volume_plugin.cc volumes/volume_protocol.cc volumes/volume_store.cc
+    retention/restore_choice.cc retention/snapshot.cc retention/trash.cc
+  DEPENDS chordfs_cli_frame)
+
+chordfs_library(chordfs_cli_volumes
+  SOURCES volumes/child_call.cc volumes/volume_layout.cc volumes/volume_plugin.cc volumes/volume_protocol.cc
+    volumes/volume_store.cc
   DEPENDS chordfs_cli_frame PkgConfig::SYSTEMD)
 
 chordfs_library(chordfs_cli_mirror
@@ -34,7 +40,7 @@ chordfs_library(chordfs_cli_mirror
 # All subcommands. A library, so that tests link it.
 chordfs_library(chordfs_cli
   SOURCES subcommands.cc
-  DEPENDS chordfs_cli_admin chordfs_cli_inspect chordfs_cli_mirror chordfs_cli_retention)
+  DEPENDS chordfs_cli_admin chordfs_cli_inspect chordfs_cli_mirror chordfs_cli_retention chordfs_cli_volumes)
 
 chordfs_program(chordfs
   SOURCES main.cc

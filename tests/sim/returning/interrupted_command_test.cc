@@ -7,10 +7,10 @@
 
 #include "proto/snapshots/catalog.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
-#include "tools/cli/retention/roll_back.h"
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
+#include "tools/tree/paths.h"
+#include "tools/tree/roll_back.h"
 
 namespace chordfs {
 namespace {
@@ -43,7 +43,7 @@ TEST(InterruptedCommand, UndoesAChangeThatArrivesLate) {
     while (!has_sent) co_await runtime.sleep(1ms);
     work.stop();
     co_await work.join();
-    co_await undo.run(files, "put");
+    co_await undo.run(files, [](const std::string& what, const Error&) { ADD_FAILURE() << what; });
   });
   ring.world().run_for(5s);
   Visitor(ring).run([](FileSystem& files) -> awaitable<void> {
@@ -75,7 +75,7 @@ TEST(InterruptedCommand, SaysThatARestoredCopyIsIncomplete) {
     while (work.size() > 0 && !co_await files.lookup(kRootIno, "new")) co_await client.runtime().sleep(100us);
     work.stop();
     co_await work.join();
-    co_await undo.run(files, "snapshot");
+    co_await undo.run(files, [](const std::string& what, const Error&) { ADD_FAILURE() << what; });
   });
   const auto said = testing::internal::GetCapturedStderr();
   EXPECT_TRUE(said.contains("could not complete /new: it may hold only a part")) << said;

@@ -9,9 +9,9 @@
 #include "proto/keys/key_file.h"
 #include "tools/cli/access/enrolment.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/text.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 

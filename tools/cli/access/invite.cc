@@ -10,11 +10,11 @@
 #include "tools/cli/access/enrolment.h"
 #include "tools/cli/access/members.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/output/times.h"
 #include "tools/mirror/record.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 

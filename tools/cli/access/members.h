@@ -1,20 +1,15 @@
 #pragma once
 // Members: what the subcommands about keys have in common. Thread: main's. Errors: those of the ring, as they are.
 
-#include <vector>
+#include <string>
 
-#include "proto/client/ring_client.h"
+#include "proto/client/whole_ring.h"
 
 namespace chordfs::cli {
 
 /// A change of keys, in arc 0.
 awaitable<Result<wire::Answer>> change_members(RingClient& client, wire::Operation operation);
 
-struct Members {
-  std::vector<wire::Member> members;
-  std::vector<wire::Invite> invites;
-};
-awaitable<Result<Members>> list_members(RingClient& client);
 /// Returns the digits by which `keys` and `revoke --token` name a token.
 std::string id_of(const wire::Invite& invite);
 

@@ -62,6 +62,10 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
       "{} arcs go on from one replica; more replicas are being built on the available nodes: see chordfs status\n"
       "Give the data disks of the lost nodes to others with chordfs disk adopt, and then run chordfs verify\n",
       recovery.steps.size());
+  if (const auto settings = recovery.gone.empty() ? co_await read_settings(client) : wire::RingSettings();
+      settings && (!settings->mirrors().empty() || !settings->holds().empty()))
+    fmt::print(
+        "Mirrors copy everything again, and keep their last commit until you remove it: see chordfs mirror status\n");
   co_return recovery.gone.empty() ? kDone : kFailed;
 }
 }  // namespace

@@ -6,10 +6,10 @@
 
 #include "proto/base/text/utf8.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 

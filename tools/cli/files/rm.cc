@@ -1,8 +1,8 @@
 #include "tools/cli/frame/local_file.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/text.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 

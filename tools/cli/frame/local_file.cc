@@ -69,16 +69,6 @@ timespec to_timespec(std::int64_t nanoseconds) {
 }
 }  // namespace
 
-Caller caller() {
-  return {.uid = geteuid(), .gid = getegid(), .process = static_cast<std::uint32_t>(getpid())};
-}
-
-std::uint32_t umask_now() {
-  auto mask = umask(0);
-  umask(mask);
-  return mask;
-}
-
 Error os_error(const std::string& path, int number) {
   return {code_of_errno(number), fmt::format("{}: {}", printable(path), std::generic_category().message(number))};
 }

@@ -11,14 +11,11 @@
 #include "fuse/fs/filesystem.h"
 #include "proto/base/bytes.h"
 #include "proto/base/descriptor.h"
+#include "tools/tree/caller.h"
 
 namespace chordfs::cli {
 
 inline constexpr std::size_t kPieceBytes = 1U << 20;
-
-/// What new objects belong to, and may not be open to.
-Caller caller();
-std::uint32_t umask_now();
 
 Error os_error(const std::string& path, int number);
 

@@ -16,13 +16,11 @@
 #include "tools/cli/frame/connection.h"
 #include "tools/cli/frame/known_nodes.h"
 #include "tools/cli/frame/node_file.h"
-#include "tools/cli/frame/tree.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 
 namespace {
-constexpr Duration kUndoFor = 60s;
-constexpr Duration kUndoPause = 200ms;
 /// A signal within this time of the first is taken for the same, as `timeout` sends two, and people press twice.
 constexpr Duration kQuickCleanupMax = 1s;
 
@@ -197,14 +195,6 @@ awaitable<Result<int>> start_and_work(FileSystem& files, Undo& undo, const Share
   co_return co_await work(files, undo);
 }
 
-awaitable<Result<void>> finish_cancelled(FileSystem& files) {
-  const auto done = co_await dynamic_cast<RingClient&>(files.client()).finish_cancelled();
-  co_return done ? done : about("its directory", done.error());
-}
-
-bool worth_another_try(Errc code) {
-  return code == Errc::unavailable || code == Errc::unreachable || code == Errc::timed_out || code == Errc::busy;
-}
 }  // namespace
 
 std::string session_name() {
@@ -222,28 +212,6 @@ int code_of(const Error& error) {
     default:
       return kFailed;
   }
-}
-
-awaitable<void> Undo::run(FileSystem& files, const std::string& subcommand) {
-  auto& runtime = files.client().runtime();
-  // A request that the signal has cancelled is still on its way, and would take effect after it was undone.
-  if (!steps_.empty()) add("learn the outcome of the last change", finish_cancelled);
-  auto until = runtime.now() + kUndoFor;
-  for (; !steps_.empty(); steps_.pop_front()) {
-    const auto& step = steps_.front();
-    auto done = co_await step.step(files);
-    while (!done && worth_another_try(done.code()) && runtime.now() < until) {
-      co_await runtime.sleep(kUndoPause);
-      done = co_await step.step(files);
-    }
-    if (!done) complain(subcommand, fmt::format("could not {}: {}", step.what, line_of(done.error())));
-  }
-}
-
-std::vector<std::string> Undo::pending() const {
-  std::vector<std::string> all;
-  for (const auto& step : steps_) all.push_back(step.what);
-  return all;
 }
 
 int with_client(const Shared& shared, ClientWork work) {
@@ -268,7 +236,9 @@ int with_files(const Shared& shared, Opens opens, FileWork work) {
   auto afterwards = [&](bool well) -> awaitable<void> {
     if (!files) co_return;
     if (well) undo.dismiss();
-    co_await undo.run(*files, shared.name);
+    co_await undo.run(*files, [&](const std::string& what, const Error& error) {
+      complain(shared.name, fmt::format("could not {}: {}", what, line_of(error)));
+    });
     co_await files->stop();
     files.reset();  // Before the client that it stands on.
   };

@@ -6,7 +6,6 @@
 // `chordfs SUBCOMMAND: what happened, to what, what to do`; the exit code is returned.
 
 #include <functional>
-#include <list>
 #include <string>
 #include <vector>
 
@@ -14,6 +13,7 @@
 #include "proto/client/ring_client.h"
 #include "proto/rpc/stream/guard.h"
 #include "tools/cli/frame/subcommand.h"
+#include "tools/tree/undo.h"
 
 namespace chordfs::cli {
 
@@ -23,26 +23,6 @@ int with_client(const Shared& shared, ClientWork work);
 /// The same for work that changes which keys the command itself shows.
 using KeyWork = std::function<awaitable<Result<int>>(RingClient&, Guard&)>;
 int with_keys(const Shared& shared, KeyWork work);
-
-/// What is to be done if the work does not end well, latest first. Tried again while nobody answers, for a minute.
-class Undo {
- public:
-  using Step = std::function<awaitable<Result<void>>(FileSystem&)>;
-  /// `what` completes "could not ".
-  void add(std::string what, Step step) { steps_.push_front({std::move(what), std::move(step)}); }
-  /// All is well: nothing is to be undone any more.
-  void dismiss() { steps_.clear(); }
-  std::vector<std::string> pending() const;
-  /// Prints what could not be undone, and what to do.
-  awaitable<void> run(FileSystem& files, const std::string& subcommand);
-
- private:
-  struct Named {
-    std::string what;
-    Step step;
-  };
-  std::list<Named> steps_;
-};
 
 enum class Opens { nothing, files };  ///< Whether files are opened or changed: that needs a session of the ring.
 using FileWork = std::function<awaitable<Result<int>>(FileSystem&, Undo&)>;

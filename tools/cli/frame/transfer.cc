@@ -1,6 +1,6 @@
 #include "tools/cli/frame/transfer.h"
 
-#include "tools/cli/frame/tree.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 

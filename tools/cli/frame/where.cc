@@ -16,7 +16,7 @@
 #include "proto/base/text/words.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/settings.h"
-#include "tools/cli/frame/tree.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 namespace {

@@ -7,13 +7,14 @@
 #include "proto/base/text/utf8.h"
 #include "proto/client/routing/holders.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/wire/map_pages.h"
 #include "proto/wire/replica_role.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/reports/nodes.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 
@@ -78,8 +79,10 @@ class Search {
   awaitable<Result<Share>> blocks_of(Ino ino) {
     Share share;
     std::set<std::string> blocks;
-    CO_TRY_VOID(co_await for_each_map_page(client_, ino, {}, [&](const Extents& page) -> awaitable<Result<void>> {
-      for (const auto& extent : page) {
+    for (MapPages pages(ino, {}); pages.has_next();) {
+      CO_TRY(const auto page, co_await client_.query(client_.arc_of_ino(ino), pages.next()));
+      pages.advance(page);
+      for (const auto& extent : page.extents()) {
         if (extent.block().empty()) continue;  // With the inode.
         CO_TRY(const auto holders, co_await holders_.of(extent));
         const bool here = holders.nodes.empty() ? arcs_.contains(client_.arc_of_block(extent.block()))
@@ -87,8 +90,7 @@ class Search {
         if (blocks.insert(extent.block()).second) share.blocks_here += here;
         if (here) share.bytes_here += extent.length() / holders.layout.read_quorum();
       }
-      co_return Result<void>();
-    }));
+    }
     share.blocks = blocks.size();
     co_return share;
   }

@@ -8,9 +8,9 @@
 #include "proto/client/routing/holders.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/text.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 

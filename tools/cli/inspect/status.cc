@@ -118,6 +118,7 @@ void add_status(Program& program) {
                "unconverted_bytes (on disks),\n"
                "repair_bytes, rebalance_bytes, convert_bytes (parts of bytes_left), rebalance_paused, "
                "lost_blocks,\nneeds_verify (bool), schedule_overdue_seconds, mirror_lag_seconds, mirror_late (bool),\n"
+               "mirror_differences, "
                "partial_failures[kind (broken_link, drops_large_packets, slow_link, slow_node, slow_disk), node,\n"
                "ends[] (the nodes of a link), mounts[] (at its other end), disk, text, advice];\n"
                "with --watch one line at the start and after each change.\n"

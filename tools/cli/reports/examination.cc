@@ -156,6 +156,8 @@ std::vector<Symptom> examine(const RingLook& look) {
   if (look.health.schedule_overdue > 0s)
     found.push_back({false, "a scheduled snapshot is overdue", "chordfs snapshot ls names its directory"});
   if (look.health.has_late_mirror()) found.push_back({false, "a mirror is late", "chordfs mirror status says why"});
+  if (look.health.mirror_lag.differences() > 0)
+    found.push_back({false, "a mirror differs from its primary", "chordfs mirror status names it"});
   if (look.health.transfers.needs_verify)
     found.push_back({false, "nodes were given up, and blocks may be lost with them", "run chordfs verify"});
   for (const auto& node : look.health.nodes)

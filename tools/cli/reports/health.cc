@@ -109,6 +109,7 @@ std::string verdict_line(const Health& health) {
     return fmt::format("FULL: all replicas exist, but there is no free space on {}", count_text(health.full(), "node"));
   if (const auto& failures = health.partial_failures; !failures.empty())
     return fmt::format("IMPAIRED: {}{}; all replicas exist", failures.front().text, more_faults_text(failures.size()));
+  if (health.mirror_lag.differences() > 0) return "HEALTHY, but a mirror differs from its primary: all replicas exist";
   if (health.has_late_mirror()) return "HEALTHY, but a mirror is late: all replicas exist";
   if (health.schedule_overdue > 0s) return "HEALTHY, but a scheduled snapshot is overdue: all replicas exist";
   if (health.transfers.needs_verify)

@@ -9,11 +9,11 @@
 #include "proto/wire/posix/names.h"
 #include "proto/wire/posix/preallocation.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
-#include "tools/cli/retention/sums.h"
+#include "tools/tree/paths.h"
+#include "tools/tree/sums.h"
 
 namespace chordfs::cli {
 

@@ -10,11 +10,11 @@
 #include "proto/base/text/utf8.h"
 #include "proto/wire/posix/amount.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
-#include "tools/cli/retention/sums.h"
+#include "tools/tree/paths.h"
+#include "tools/tree/sums.h"
 
 namespace chordfs::cli {
 

@@ -12,8 +12,8 @@
 #include "proto/snapshots/tree_view.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/steps.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/output/text.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 
@@ -168,16 +168,8 @@ awaitable<Result<void>> TrashReader::prepare(const std::vector<Item>& tops) {
   if (found.code() == Errc::cancelled) co_return found;
   // The directory that failed may lie outside this tree.
   if (!found || view.lacks_names()) co_return Result<void>();
-  std::map<std::string_view, Ino> by_path;
-  for (const auto& [dir, path] : view.paths())
-    if (path) by_path[*path] = dir;
   subdirectories_.emplace();
-  for (const auto& [path, dir] : by_path) {
-    const auto slash = path.rfind('/');
-    const auto parent = by_path.find(slash == std::string_view::npos ? "" : path.substr(0, slash));
-    if (!path.empty() && parent != by_path.end())
-      subdirectories_->emplace(parent->second, std::pair(std::string(path.substr(slash + 1)), dir));
-  }
+  for (const auto& one : view.directories()) subdirectories_->emplace(one.parent(), std::pair(one.name(), one.dir()));
   co_return Result<void>();
 }
 

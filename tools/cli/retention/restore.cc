@@ -12,13 +12,13 @@
 #include "proto/base/text/utf8.h"
 #include "proto/snapshots/ring_time.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/output/times.h"
 #include "tools/cli/retention/removed.h"
 #include "tools/cli/retention/restore_choice.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 

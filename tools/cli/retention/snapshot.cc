@@ -10,14 +10,15 @@
 #include "proto/base/text/utf8.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/snapshots/tree_diff.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/settings.h"
 #include "tools/cli/frame/local_file.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/output/times.h"
-#include "tools/cli/retention/roll_back.h"
+#include "tools/tree/paths.h"
+#include "tools/tree/roll_back.h"
 
 namespace chordfs::cli {
 
@@ -207,7 +208,12 @@ awaitable<Result<int>> diff_snapshots(FileSystem& files, SnapshotAsked asked) {
     print_diff_json(asked, *differences);
   else
     CO_TRY_VOID(print_diff(asked, *differences));
-  co_return kDone;
+  CO_TRY(const auto epoch, co_await recovery_epoch(files.client()));
+  if (epoch_of_cut(options.older) == epoch && (options.newer == 0 || epoch_of_cut(options.newer) == epoch))
+    co_return kDone;
+  co_return about(asked.dir, {Errc::stale,
+                              "this list may be incomplete, because chordfs recover has run since the snapshot was "
+                              "taken. A backup must copy everything, and go on from a new snapshot"});
 }
 
 awaitable<Result<int>> restore_snapshot(FileSystem& files, Undo& undo, SnapshotAsked asked) {

@@ -10,12 +10,12 @@
 #include "proto/base/at_once.h"
 #include "proto/base/text/utf8.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/table.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/output/times.h"
 #include "tools/cli/retention/removed.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 

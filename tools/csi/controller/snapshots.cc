@@ -8,10 +8,10 @@
 
 #include "proto/base/at_once.h"
 #include "proto/snapshots/catalog.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/volumes/volume_layout.h"
 #include "tools/csi/protocol/server.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::csi {
 

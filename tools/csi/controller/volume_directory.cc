@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 #include <google/protobuf/util/json_util.h>
 
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/volumes/volume_layout.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::csi {
 

@@ -12,13 +12,13 @@
 #include "proto/wire/posix/amount.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/settings.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/output/text.h"
-#include "tools/cli/retention/roll_back.h"
-#include "tools/cli/retention/sums.h"
 #include "tools/cli/volumes/volume_layout.h"
 #include "tools/csi/controller/snapshots.h"
 #include "tools/csi/protocol/server.h"
+#include "tools/tree/paths.h"
+#include "tools/tree/roll_back.h"
+#include "tools/tree/sums.h"
 
 namespace chordfs::csi {
 

@@ -8,7 +8,7 @@
 #include "proto/base/text/printable.h"
 #include "proto/client/introductions.h"
 #include "proto/wire/settings.h"
-#include "tools/cli/frame/tree.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::csi {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "fuse/fs/filesystem.h"
-#include "tools/cli/frame/tree.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 
@@ -46,8 +46,5 @@ struct RollBackPlan {
 
 /// Errors: not_permitted (a flag or a snapshot forbids a change), over_quota, disk_full, and those of FileSystem.
 awaitable<Result<RollBackPlan>> plan_roll_back(FileSystem& files, wire::Attr then, RollBackTarget target);
-
-using Xattrs = std::map<std::string, std::string>;
-awaitable<Result<Xattrs>> read_xattrs(FileSystem& files, Ino ino);
 
 }  // namespace chordfs::cli

@@ -1,12 +1,12 @@
-#include "tools/cli/frame/tree.h"
+#include "tools/tree/paths.h"
 
 #include <fmt/format.h>
 
 #include <deque>
 
 #include "proto/wire/settings.h"
-#include "tools/cli/frame/local_file.h"
 #include "tools/cli/output/text.h"
+#include "tools/tree/caller.h"
 
 namespace chordfs::cli {
 
@@ -179,21 +179,6 @@ awaitable<Result<std::map<std::string, wire::Attr>>> read_entries(FileSystem& fi
     co_return attr || attr.code() == Errc::bad_handle ? Result<void>() : attr.error();
   }));
   co_return entries;
-}
-
-awaitable<Result<void>> for_each_map_page(Client& client, Ino ino, ByteRange range,
-                                          std::function<awaitable<Result<void>>(const Extents&)> each) {
-  while (range.from < range.to) {
-    wire::Query query;
-    query.mutable_read_map()->set_ino(ino);
-    query.mutable_read_map()->set_offset(range.from);
-    query.mutable_read_map()->set_length(range.to - range.from);
-    CO_TRY(const auto answer, co_await client.query(client.arc_of_ino(ino), std::move(query)));
-    CO_TRY_VOID(co_await each(answer.extents()));
-    if (answer.end() || answer.extents().empty()) break;
-    range.from = answer.extents().rbegin()->offset() + answer.extents().rbegin()->length();
-  }
-  co_return Result<void>();
 }
 
 awaitable<Result<void>> make_directory(FileSystem& files, std::string path) {

@@ -1,4 +1,4 @@
-#include "tools/cli/retention/sums.h"
+#include "tools/tree/sums.h"
 
 #include <fmt/format.h>
 

@@ -1,5 +1,5 @@
 #pragma once
-// Tree: paths of a ring, on top of a FileSystem. Thread: the Runtime's.
+// These functions work with the paths of a ring, on top of a FileSystem. Thread: the Runtime's.
 // Errors: those of FileSystem; the context begins with the path that they are about and is meant for people.
 // Limits: kLinksFollowedMax symbolic links in one path.
 
@@ -47,13 +47,6 @@ awaitable<Result<void>> for_each_entry(FileSystem& files, Ino dir, EachEntry eac
 /// All entries by name, each with its attributes. Those that are removed meanwhile are left out.
 awaitable<Result<std::map<std::string, wire::Attr>>> read_entries(FileSystem& files, Ino dir);
 
-struct ByteRange {
-  std::uint64_t from = 0, to = kFileBytesMax;
-};
-using Extents = google::protobuf::RepeatedPtrField<wire::Extent>;
-/// Calls `each` with the file's extents in this range, a page at a time.
-awaitable<Result<void>> for_each_map_page(Client& client, Ino ino, ByteRange range,
-                                          std::function<awaitable<Result<void>>(const Extents&)> each);
 /// A walk through the tree meets these errors when a program has removed what it had listed.
 inline bool removed_meanwhile(Errc code) {
   return code == Errc::not_found || code == Errc::bad_handle;

@@ -5,8 +5,8 @@
 // it. What goes or is replaced goes into the trash. After an interruption it can be done again. Thread: the Runtime's.
 // Errors: those of plan_roll_back() and of FileSystem, with the path.
 
-#include "tools/cli/frame/session.h"
-#include "tools/cli/retention/roll_back_plan.h"
+#include "tools/tree/roll_back_plan.h"
+#include "tools/tree/undo.h"
 
 namespace chordfs::cli {
 

@@ -1,4 +1,4 @@
-#include "tools/cli/retention/roll_back.h"
+#include "tools/tree/roll_back.h"
 
 #include <fmt/format.h>
 
@@ -9,18 +9,18 @@
 #include <vector>
 
 #include "proto/base/at_once.h"
-#include "proto/snapshots/tree_view.h"
 #include "proto/wire/posix/amount.h"
-#include "tools/cli/frame/local_file.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
-#include "tools/cli/retention/sums.h"
+#include "tools/tree/attributes.h"
+#include "tools/tree/caller.h"
+#include "tools/tree/paths.h"
+#include "tools/tree/sums.h"
 
 namespace chordfs::cli {
 
 namespace {
-constexpr std::size_t kCopiedAtOnce = 16;
+constexpr std::size_t kCopiedAtOnce = 16, kCopiedPieceBytes = 1U << 20;
 
 /// This is no whole command, because a path of the ring may mean another place on the command line.
 std::string options_for(const wire::Amount& quota) {
@@ -59,7 +59,7 @@ class RollBack {
     }
     // Last, because each name that comes or goes moves a directory's time, and a flag may forbid it.
     for (const auto& dir : plan_.directories) {
-      auto done = co_await adorn(dir.then, dir.today.ino());
+      auto done = co_await restore_attributes(dir.then, dir.today.ino());
       if (done && dir.changes_quota) done = co_await set_quota(files_.client(), dir.today.ino(), dir.then.quota());
       if (!done) co_return about(dir.path, done.error());
     }
@@ -169,7 +169,7 @@ class RollBack {
       CO_TRY_VOID(done);
     }
     then.set_flags(made.flags());
-    CO_TRY_VOID(co_await adorn(then, made.ino()));
+    CO_TRY_VOID(co_await restore_attributes(then, made.ino()));
     co_return made;
   }
 
@@ -181,7 +181,8 @@ class RollBack {
       for (at = *data; at < hole.value_or(0);) {
         auto copied = co_await files_.copy(from.handle, at, to.handle, at, *hole - at);
         if (copied.code() == Errc::not_supported) {
-          CO_TRY(auto bytes, co_await files_.read(from.handle, at, std::min<std::uint64_t>(*hole - at, kPieceBytes)));
+          CO_TRY(auto bytes,
+                 co_await files_.read(from.handle, at, std::min<std::uint64_t>(*hole - at, kCopiedPieceBytes)));
           copied = bytes.size();
           CO_TRY_VOID(co_await files_.write(to.handle, at, std::move(bytes)));
         }
@@ -197,29 +198,12 @@ class RollBack {
     co_return Result<void>();
   }
 
-  /// All but the contents.
-  awaitable<Result<void>> adorn(wire::Attr then, Ino ino) {
+  awaitable<Result<void>> restore_attributes(wire::Attr then, Ino ino) {
     CO_TRY_VOID(co_await check_exclusive());
-    CO_TRY(const auto wanted, co_await read_xattrs(files_, then.ino()));
-    CO_TRY(const auto there, co_await read_xattrs(files_, ino));
-    for (const auto& [name, value] : there)
-      if (!wanted.contains(name)) CO_TRY_VOID(co_await files_.remove_xattr(ino, name));
-    for (const auto& [name, value] : wanted)
-      if (const auto old = there.find(name); old == there.end() || old->second != value)
-        CO_TRY_VOID(co_await files_.set_xattr(ino, name, value, SetXattr::any));
-
-    // An immutable directory takes no other change than one of its flags.
+    CO_TRY(const auto xattrs, co_await read_xattrs(files_, then));
+    CO_TRY_VOID(co_await copy_attributes(files_, ino, {then, xattrs}));
     CO_TRY(const auto today, co_await files_.get_attributes(ino));
-    SetAttributes set;
-    if (!has_same_attributes(then, today)) {
-      set.mode = then.mode();
-      set.uid = then.uid();
-      set.gid = then.gid();
-      set.atime = then.atime();
-      set.mtime = then.mtime();
-    }
-    if (then.flags() != today.flags()) set.flags = then.flags();
-    if (set.mode || set.flags) CO_TRY_VOID(co_await files_.set_attributes(ino, set));
+    if (then.flags() != today.flags()) CO_TRY_VOID(co_await files_.set_attributes(ino, {.flags = then.flags()}));
     co_return Result<void>();
   }
 

@@ -1,4 +1,4 @@
-#include "tools/cli/retention/roll_back_plan.h"
+#include "tools/tree/roll_back_plan.h"
 
 #include <fmt/format.h>
 
@@ -6,14 +6,14 @@
 
 #include "proto/base/text/printable.h"
 #include "proto/client/whole_ring.h"
-#include "proto/snapshots/tree_view.h"
+#include "proto/snapshots/compare.h"
 #include "proto/wire/posix/amount.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/preallocation.h"
 #include "proto/wire/settings.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
-#include "tools/cli/retention/sums.h"
+#include "tools/tree/sums.h"
 
 namespace chordfs::cli {
 namespace {
@@ -36,7 +36,8 @@ wire::Amount freed_by(const wire::Attr& attr) {
 
 class RollBackPlanner {
  public:
-  explicit RollBackPlanner(FileSystem& files) : files_(files) {}
+  RollBackPlanner(FileSystem& files, SnapshotCut snapshot)
+      : files_(files), then_(files.client(), snapshot.dir, snapshot.cut), today_(files.client(), snapshot.dir, 0) {}
 
   awaitable<Result<RollBackPlan>> run(wire::Attr then, RollBackTarget target) {
     in_place_ = target.directory.ino() != 0;
@@ -97,8 +98,8 @@ class RollBackPlanner {
     for (const auto& [name, attr] : then) {
       const auto& there = today[name];
       if (attr.type() != wire::FILE_DIRECTORY) {
-        CO_TRY_VOID(
-            compare_file(dir, balances_[index], {.name = name, .then = attr, .replaces = there.ino() != 0}, there));
+        CO_TRY_VOID(co_await compare_file(dir, balances_[index],
+                                          {.name = name, .then = attr, .replaces = there.ino() != 0}, there));
         continue;
       }
       makes_directories = makes_directories || there.ino() == 0;
@@ -106,42 +107,49 @@ class RollBackPlanner {
     }
 
     if ((dir.today.flags() & kFlagsSticking) != 0) {
-      CO_TRY(const auto xattrs_then, co_await read_xattrs(files_, dir.then.ino()));
-      CO_TRY(const auto xattrs_today, co_await read_xattrs(files_, dir.today.ino()));
-      if (makes_directories || !dir.removals.empty() || !dir.copies.empty() || xattrs_then != xattrs_today ||
-          !has_same_attributes(dir.then, dir.today))
+      // Flags do not forbid a change of themselves, or of a quota.
+      auto wanted = dir.then;
+      wanted.set_flags(dir.today.flags());
+      *wanted.mutable_quota() = dir.today.quota();
+      CO_TRY(const bool is_same, co_await is_unchanged(std::move(wanted), dir.today));
+      if (makes_directories || !dir.removals.empty() || !dir.copies.empty() || !is_same)
         CO_TRY_VOID(check_flags(dir.today, dir.path));
     }
     plan_.directories[index] = std::move(dir);
     co_return Result<void>();
   }
 
-  bool is_unchanged(const wire::Attr& then, const wire::Attr& today) const {
-    if (today.ino() == files_.origin_of(then.ino()) && today.version() == then.version()) return true;
-    // An earlier run may have made this copy. If nobody can have changed it since, it is compared as rsync would.
-    return (resumes_ || (today.flags() & kFlagsSticking) != 0) && today.flags() == then.flags() &&
-           today.size() == then.size() && has_same_attributes(then, today);
+  awaitable<Result<bool>> is_unchanged(wire::Attr then, const wire::Attr& today) {
+    then.set_ino(files_.origin_of(then.ino()));
+    // A copy within the ring is cheaper than a comparison of bytes. But these files cannot be replaced, or an earlier
+    // run has copied them.
+    if (!resumes_ && (today.flags() & kFlagsSticking) == 0) co_return is_untouched(then, today);
+    co_return co_await are_equal({then_, then}, {today_, today});
   }
 
-  Result<void> compare_file(Directory& dir, Balance& balance, RollBackPlan::File file, const wire::Attr& today) {
+  awaitable<Result<void>> compare_file(Directory& dir, Balance& balance, RollBackPlan::File file,
+                                       const wire::Attr& today) {
     const auto& then = file.then;
     const auto path = joined(dir.path, file.name);
     const auto twin = twins_.find(then.ino());
     const bool is_first = twin == twins_.end();
-    const bool stays = file.replaces && (is_first ? is_unchanged(then, today) : twin->second == today.ino());
+    bool stays = file.replaces && !is_first && twin->second == today.ino();
+    if (file.replaces && is_first) {
+      CO_TRY(stays, co_await is_unchanged(then, today));
+    }
     if (is_first && then.nlink() > 1) twins_[then.ino()] = stays ? today.ino() : 0;
     if (stays) {
       if (then.nlink() > 1) plan_.links[then.ino()] = today.ino();
       ++plan_.unchanged;
-      return {};
+      co_return Result<void>();
     }
 
-    TRY_VOID(check_flags(today, path));
-    if (plan_.links.contains(then.ino())) TRY_VOID(check_flags(then, path));
+    CO_TRY_VOID(check_flags(today, path));
+    if (plan_.links.contains(then.ino())) CO_TRY_VOID(check_flags(then, path));
     if (file.replaces) balance.replaced = balance.replaced + freed_by(today);
     if (is_first) balance.added = balance.added + wire::amount_of(used_bytes(then), 1);
     dir.copies.push_back(std::move(file));
-    return {};
+    co_return Result<void>();
   }
 
   /// Returns what the removal of this file or tree frees.
@@ -210,6 +218,7 @@ class RollBackPlanner {
   }
 
   FileSystem& files_;
+  TreeView then_, today_;
   RollBackPlan plan_;
   std::vector<Balance> balances_;  ///< These go with the plan's directories.
   std::map<Ino, Ino> twins_;       ///< These files of the snapshot have several names. 0: the first one is copied.
@@ -219,17 +228,8 @@ class RollBackPlanner {
 }  // namespace
 
 awaitable<Result<RollBackPlan>> plan_roll_back(FileSystem& files, wire::Attr then, RollBackTarget target) {
-  RollBackPlanner planner(files);
+  RollBackPlanner planner(files, files.snapshot_of(then.ino()));
   co_return co_await planner.run(std::move(then), std::move(target));
-}
-
-awaitable<Result<Xattrs>> read_xattrs(FileSystem& files, Ino ino) {
-  Xattrs all;
-  CO_TRY(const auto names, co_await files.list_xattrs(ino));
-  for (const auto& name : names) {
-    CO_TRY(all[name], co_await files.get_xattr(ino, name));
-  }
-  co_return all;
 }
 
 }  // namespace chordfs::cli

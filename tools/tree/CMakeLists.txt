@@ -1,0 +1,3 @@
+chordfs_library(chordfs_tree_tools
+  SOURCES attributes.cc caller.cc paths.cc roll_back.cc roll_back_plan.cc sums.cc undo.cc
+  DEPENDS chordfs_cli_output chordfs_fs)
