@@ -1,7 +1,7 @@
 chordfs_library(chordfs_mirror_sync
-  SOURCES file_sync.cc map_cursor.cc staging.cc transfer.cc tree_sync.cc tree_walk.cc
-  DEPENDS chordfs_fs)
+  SOURCES file_sync.cc staging.cc transfer.cc tree_sync.cc tree_walk.cc
+  DEPENDS chordfs_tree_tools)
 
 chordfs_library(chordfs_mirror
-  SOURCES record.cc roles.cc verify.cc worker.cc
+  SOURCES drain.cc history.cc keys.cc pairing.cc record.cc roles.cc site.cc states.cc verify.cc worker.cc
   DEPENDS chordfs_mirror_sync)

@@ -8,12 +8,6 @@ namespace chordfs::mirror {
 
 namespace {
 constexpr std::size_t kRunsPerSegment = 1024, kReadsAtOnce = 64;
-
-/// Both begin at the same offset, and `newer` is not the longer one.
-bool has_same_bytes(const wire::Extent& older, const wire::Extent& newer) {
-  return older.block() == newer.block() && older.block_crc() == newer.block_crc() &&
-         older.block_offset() == newer.block_offset() && older.data().starts_with(newer.data());
-}
 }  // namespace
 
 awaitable<Result<void>> FileSync::run(Ino copy) {
@@ -43,8 +37,7 @@ awaitable<Result<std::vector<wire::Extent>>> FileSync::next_segment() {
     CO_TRY(const auto before, co_await older_.at(offset_));
     const auto length_max = std::min(size_ - offset_, is_hole(run) ? UINT64_MAX : before.length());
     run = head_of(std::move(run), length_max);
-    const bool differs =
-        is_hole(run) ? !is_hole(before) || before.length() < run.length() : !has_same_bytes(before, run);
+    const bool differs = is_hole(run) ? !is_hole(before) || before.length() < run.length() : !shares_bytes(before, run);
     if (differs && !is_hole(run)) {
       run = head_of(std::move(run), kMirrorReadBytes);
       bytes += run.length();

@@ -1,12 +1,12 @@
 #pragma once
-// A FileSync writes into a copy the ranges in which two versions of a file differ. Blocks never change, so an equal
-// block and offset mean equal bytes. Owner: one file of a round. Thread: the Runtime's.
+// A FileSync writes into a copy the ranges in which two versions of a file differ.
+// Owner: one file of a round. Thread: the Runtime's.
 
 #include <cstdint>
 #include <utility>
 #include <vector>
 
-#include "tools/mirror/map_cursor.h"
+#include "proto/snapshots/map_cursor.h"
 #include "tools/mirror/staging.h"
 
 namespace chordfs::mirror {

@@ -1,23 +1,18 @@
 #include "tools/mirror/record.h"
 
-#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
-#include <cctype>
+#include <ranges>
 #include <utility>
 
 #include "proto/base/text/printable.h"
-#include "proto/snapshots/catalog.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/mirrors.h"
+#include "proto/wire/settings.h"
 
 namespace chordfs::mirror {
-
-namespace {
-Result<void> check_secondary(const wire::Mirror* mirror) {
-  if (mirror != nullptr && mirror->state() == wire::Mirror::SECONDARY) return {};
-  return {Errc::not_found, "it is not a mirror of another ring: see chordfs mirror status"};
-}
-}  // namespace
 
 awaitable<Result<wire::Attr>> live_directory(Client& client, Ino dir) {
   wire::Query query;
@@ -34,25 +29,51 @@ wire::Mirror* mutable_mirror(wire::RingSettings& settings, Ino dir) {
   return nullptr;
 }
 
-awaitable<Result<wire::Mirror>> read_mirror(Client& client, Ino dir) {
+awaitable<Result<wire::Mirror>> read_mirror(Client& client, Ino dir, Command command) {
   CO_TRY(const auto settings, co_await read_settings(client));
-  CO_TRY_VOID(check_secondary(find_mirror(settings, dir)));
+  CO_TRY_VOID(check_allowed(settings, dir, command));
   co_return *find_mirror(settings, dir);
 }
 
-awaitable<Result<wire::Mirror>> change_mirror(RingClient& client, Ino dir, ChangeMirror change) {
+awaitable<Result<wire::Mirror>> change_mirror(RingClient& client, Ino dir, Command command, ChangeMirror change) {
   CO_TRY(const auto changed, co_await change_settings(client, [&](wire::RingSettings& settings) -> Result<void> {
-           auto* mirror = mutable_mirror(settings, dir);
-           TRY_VOID(check_secondary(mirror));
-           return change(*mirror);
+           TRY_VOID(check_allowed(settings, dir, command));
+           return change(*mutable_mirror(settings, dir));
          }));
   CO_TRY_VOID(co_await client.sync(0));
   co_return *find_mirror(changed, dir);
 }
 
+awaitable<Result<void>> edit_settings(RingClient& client, std::function<Result<void>(wire::RingSettings&)> change) {
+  CO_TRY_VOID(co_await change_settings(client, std::move(change)));
+  co_return co_await client.sync(0);
+}
+
+Error changed_meanwhile() {
+  return {Errc::busy, "another command has changed its role meanwhile: see chordfs mirror status"};
+}
+
+const wire::Mirror* find_former(const wire::RingSettings& settings, Ino dir) {
+  const auto found = std::ranges::find(settings.former_mirrors(), dir, &wire::Mirror::dir);
+  return found != settings.former_mirrors().end() ? &*found : nullptr;
+}
+
+void remember_former(wire::RingSettings& settings, wire::Mirror mirror) {
+  auto& all = *settings.mutable_former_mirrors();
+  erase_where(all, [&](const wire::Mirror& one) { return one.dir() == mirror.dir(); });
+  if (all.size() >= kMirrorsMax) all.erase(all.begin());
+  mirror.clear_error();
+  *all.Add() = std::move(mirror);
+}
+
+bool is_same_source(const wire::Mirror::Source& a, const wire::Mirror::Source& b) {
+  return a.ring() == b.ring() && a.dir() == b.dir();
+}
+
 wire::ChangeSnapshots::Holder holder_of(const wire::Mirror& mirror) {
   wire::ChangeSnapshots::Holder holder;
   holder.set_secret(mirror.secret());
+  holder.set_former_owner(mirror.failback_owner());
   holder.set_late_after_seconds(static_cast<std::uint64_t>(lag_allowed(mirror).count()));
   return holder;
 }
@@ -62,23 +83,30 @@ bool is_held_for(const wire::Mirror& mirror, const wire::Hold& hold) {
                            : hold.owner() == owner_of_holds(mirror.secret());
 }
 
-std::string snapshot_name(Runtime& runtime, std::string_view kind, std::int64_t at) {
-  return fmt::format("{}-{:%Y-%m-%dT%H.%M.%SZ}-{:06x}", kind,
-                     fmt::gmtime(static_cast<std::time_t>(at / std::nano::den)), runtime.below(1U << 24));
-}
-
-bool is_mirrored_name(std::string_view name) {
-  const auto kind = name.starts_with(kMirrored) ? kMirrored : kUnfinished;
-  return name.starts_with(kind) &&
-         std::ranges::equal(
-             name.substr(kind.size()), std::string_view("-####-##-##T##.##.##Z-######"), [](char letter, char wanted) {
-               return wanted == '#' ? std::isxdigit(static_cast<unsigned char>(letter)) != 0 : letter == wanted;
-             });
+awaitable<Result<wire::Snapshot>> take_named(RingClient& client, Ino dir, std::string stem, SnapshotHolder holder) {
+  constexpr int kNamesTried = 8;
+  for (int tried = 1;; ++tried) {
+    auto taken = co_await take_snapshot(client, dir, complete_name(stem, client.runtime().random()), holder);
+    if (taken.code() != Errc::exists || tried == kNamesTried) co_return taken;
+  }
 }
 
 awaitable<Result<bool>> still_exists(Client& client, wire::Snapshot snapshot) {
   CO_TRY(const auto found, co_await find_snapshot(client, snapshot.dir(), snapshot.name()));
   co_return found && found->id() == snapshot.id() && found->cut() == snapshot.cut();
+}
+
+awaitable<Result<bool>> is_usable_base(Client& client, wire::Snapshot snapshot) {
+  CO_TRY(const auto epoch, co_await recovery_epoch(client));
+  co_return epoch_of_cut(snapshot.cut()) < epoch ? false : co_await still_exists(client, std::move(snapshot));
+}
+
+awaitable<Result<void>> set_read_only(Site& site, Ino dir, bool is_read_only) {
+  wire::SetQuota limit;
+  limit.set_dir(dir);
+  limit.set_read_only(is_read_only);
+  CO_TRY_VOID(co_await site.files.set_limit(std::move(limit)));
+  co_return co_await site.files.sync_directory(dir);
 }
 
 awaitable<Result<bool>> is_session_alive(Client& client, std::uint64_t session) {
@@ -125,6 +153,14 @@ awaitable<Result<void>> check_source(Client& client, const wire::RingSettings& s
 
 Error at_primary(const wire::Mirror& mirror, const Error& error) {
   return {error.code, fmt::format("at the primary ({}): {}", printable(mirror.source().via()), error.context)};
+}
+
+std::string names_text(const std::vector<std::string>& names) {
+  constexpr std::size_t kShownMax = 10;
+  const auto shown = names | std::views::take(kShownMax) |
+                     std::views::transform([](const std::string& name) { return printable(name); });
+  return fmt::format("{}{}", fmt::join(shown, ", "),
+                     names.size() > kShownMax ? fmt::format(" and {} more", names.size() - kShownMax) : "");
 }
 
 }  // namespace chordfs::mirror

@@ -5,34 +5,39 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
-#include "fuse/fs/filesystem.h"
-#include "proto/client/ring_client.h"
+#include "proto/snapshots/catalog.h"
+#include "tools/mirror/history.h"
+#include "tools/mirror/site.h"
+#include "tools/mirror/states.h"
 
 namespace chordfs::mirror {
 
-/// A Site is the ring whose directory is changed. Its FileSystem works for the mirror, and has a transient session.
-struct Site {
-  RingClient& client;
-  FileSystem& files;
-  std::string worker_name;
-};
-
-/// not_found: the directory is no secondary.
-awaitable<Result<wire::Mirror>> read_mirror(Client& client, Ino dir);
+/// These two take a command that only a secondary allows.
+awaitable<Result<wire::Mirror>> read_mirror(Client& client, Ino dir, Command command = Command::sync);
 /// `change` is called again if another program was faster, or an answer was lost.
 using ChangeMirror = std::function<Result<void>(wire::Mirror&)>;
-awaitable<Result<wire::Mirror>> change_mirror(RingClient& client, Ino dir, ChangeMirror change);
+awaitable<Result<wire::Mirror>> change_mirror(RingClient& client, Ino dir, Command command, ChangeMirror change);
+/// Returns when the change is durable.
+awaitable<Result<void>> edit_settings(RingClient& client, std::function<Result<void>(wire::RingSettings&)> change);
+Error changed_meanwhile();
 wire::Mirror* mutable_mirror(wire::RingSettings& settings, Ino dir);
+
+/// Returns the last record that the directory had as a secondary, or null.
+const wire::Mirror* find_former(const wire::RingSettings& settings, Ino dir);
+void remember_former(wire::RingSettings& settings, wire::Mirror mirror);
+bool is_same_source(const wire::Mirror::Source& a, const wire::Mirror::Source& b);
+
 wire::ChangeSnapshots::Holder holder_of(const wire::Mirror& mirror);
 bool is_held_for(const wire::Mirror& mirror, const wire::Hold& hold);
 
-/// Returns a new name such as mirror-2026-12-31T06.40.00Z-1f3a9c.
-std::string snapshot_name(Runtime& runtime, std::string_view kind, std::int64_t at);
-inline constexpr std::string_view kMirrored = "mirror", kDiverged = "diverged", kUnfinished = "unfinished";
-/// Returns true for the names of snapshots that a mirror removes by itself.
-bool is_mirrored_name(std::string_view name);
+/// Takes a snapshot whose name has this stem (history.h).
+awaitable<Result<wire::Snapshot>> take_named(RingClient& client, Ino dir, std::string stem, SnapshotHolder holder = {});
 awaitable<Result<bool>> still_exists(Client& client, wire::Snapshot snapshot);
+/// Returns true if the snapshot exists, and its ring has not been recovered since it was taken.
+awaitable<Result<bool>> is_usable_base(Client& client, wire::Snapshot snapshot);
+awaitable<Result<void>> set_read_only(Site& site, Ino dir, bool is_read_only);
 awaitable<Result<bool>> is_session_alive(Client& client, std::uint64_t session);
 awaitable<Result<void>> evict_session(RingClient& client, std::uint64_t session);
 
@@ -45,5 +50,7 @@ awaitable<Result<bool>> overlap(Client& client, Ino one, Ino other);
 awaitable<Result<void>> check_source(Client& client, const wire::RingSettings& settings, Ino dir);
 /// Returns the same error, which says that it is the primary's.
 Error at_primary(const wire::Mirror& mirror, const Error& error);
+/// Lists the first few of these names for people.
+std::string names_text(const std::vector<std::string>& names);
 
 }  // namespace chordfs::mirror

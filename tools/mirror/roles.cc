@@ -1,52 +1,165 @@
 #include "tools/mirror/roles.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
-#include <optional>
+#include <ranges>
 #include <utility>
 
 #include "fuse/fs/core/ancestors.h"
 #include "proto/base/text/printable.h"
-#include "proto/id/random_uuid.h"
 #include "proto/snapshots/catalog.h"
-#include "proto/snapshots/ring_time.h"
-#include "proto/snapshots/tree_view.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
+#include "tools/mirror/keys.h"
 
 namespace chordfs::mirror {
 
 namespace {
-constexpr Duration kNodesLookEvery = 200ms, kNodesHearWithin = 30s;
-/// An idle mount hears of the ring's first mirror when it renews its session.
-constexpr Duration kMountsHearWithin = kSessionRenewEvery + fs::kAncestorsKnownFor;
+constexpr std::size_t kNamedMountsMax = 20;
 
-Error not_empty() {
-  return {Errc::not_empty,
-          "it is not empty: choose a new directory. To fail back to a former primary, run chordfs mirror demote first"};
+Error not_drained(const Undrained& mounts) {
+  const auto list = [](const std::vector<std::string>& names, std::string_view what) {
+    return names.empty() ? "" : fmt::format("{}: {}. ", what, names_text(names));
+  };
+  return {Errc::busy,
+          fmt::format("it is read-only, but mounts may still have changes for it. {}{}Run the command again "
+                      "when they are done, or go on without their changes by --force",
+                      list(mounts.silent, "Not answering"), list(mounts.busy, "Still writing back"))};
 }
 
-awaitable<Result<void>> edit_settings(RingClient& client, std::function<Result<void>(wire::RingSettings&)> change) {
-  CO_TRY_VOID(co_await change_settings(client, std::move(change)));
-  co_return co_await client.sync(0);
+/// Returns the primary's record.
+awaitable<Result<wire::Mirror>> check_demoted(RingClient& source, const wire::Mirror& mirror) {
+  const auto settings = co_await read_settings(source);
+  if (!settings) co_return at_primary(mirror, settings.error());
+  CO_TRY(const auto dir, co_await live_directory(source, mirror.source().dir()));
+  if (state_of(*settings, mirror.source().dir()) == State::demoted && dir.read_only())
+    co_return *find_mirror(*settings, mirror.source().dir());
+  co_return Error{Errc::not_permitted,
+                  fmt::format("the primary is not demoted: run chordfs mirror demote for {} there first",
+                              printable(mirror.source().path()))};
 }
 
-awaitable<Result<void>> set_read_only(Site& site, Ino dir, bool is_read_only) {
-  wire::SetQuota limit;
-  limit.set_dir(dir);
-  limit.set_read_only(is_read_only);
-  CO_TRY_VOID(co_await site.files.set_limit(std::move(limit)));
-  co_return co_await site.files.sync_directory(dir);
+Result<void> check_verdict(const wire::Mirror& mirror) {
+  if (mirror.verdict().differences() == 0) return {};
+  return {Errc::corrupt, "chordfs mirror verify has found differences: repair them with chordfs mirror sync --full"};
 }
 
-awaitable<Result<void>> begin_demotion(Site& site, Ino dir, std::string path) {
+/// Afterwards no round begins any more.
+awaitable<Result<void>> end_secondary(Site& site, Ino dir, Command command) {
+  CO_TRY(const auto quotas, co_await list_quotas(site.client));
+  co_return co_await edit_settings(site.client, [&](wire::RingSettings& settings) -> Result<void> {
+    auto* mirror = mutable_mirror(settings, dir);
+    if (mirror == nullptr || mirror->worker() != site.client.last_session())
+      return {Errc::session_closed, "another process has taken over the mirror: see chordfs mirror status"};
+    if (mirror->state() == wire::Mirror::PROMOTING) return {};
+    if (command == Command::promote) TRY_VOID(check_verdict(*mirror));
+    // The failback would take the two snapshots for equal.
+    if (command != Command::rm && mirror->committed().has_snapshot() && check_verdict(*mirror) &&
+        find_hold(settings, mirror->base().id()) == nullptr) {
+      auto& hold = *settings.add_holds();
+      *hold.mutable_snapshot() = mirror->base();
+      *hold.mutable_former() = mirror->committed();
+      hold.set_former_owner(owner_of_holds(mirror->secret()));
+    }
+    mirror->set_state(wire::Mirror::PROMOTING);
+    remember_former(settings, *mirror);
+    if (!quotas.empty()) settings.set_quotas(true);
+    return {};
+  });
+}
+
+awaitable<Result<void>> release_holds(RingClient& source, const wire::Mirror& mirror) {
+  CO_TRY(const auto settings, co_await read_settings(source));
+  for (const auto& hold : settings.holds())
+    if (is_held_for(mirror, hold)) CO_TRY_VOID(co_await remove_snapshot(source, hold.snapshot(), holder_of(mirror)));
+  co_return Result<void>();
+}
+
+/// The source may be lost, so its errors do not stop the command.
+awaitable<void> leave_source(Site& site, const wire::RingSettings& settings, Command command, Ended& ended) {
+  const auto& record = ended.record;
+  // A machine has one key for each source directory.
+  const bool shares_key = std::ranges::any_of(settings.mirrors(), [&](const wire::Mirror& other) {
+    return other.state() == wire::Mirror::SECONDARY && is_same_source(other.source(), record.source());
+  });
+  if (shares_key && command != Command::rm) co_return;
+  bool are_released = command != Command::rm;
+  ended.keys = co_await site.primaries.connect(record, [&](RingClient& source) -> awaitable<Result<void>> {
+    if (!are_released) CO_TRY_VOID(co_await release_holds(source, record));
+    are_released = true;
+    co_return shares_key ? Result<void>() : co_await retire_keys(source, record);
+  });
+  if (!are_released) ended.holds = ended.keys;
+  if (!shares_key) site.primaries.delete_key(record);
+}
+
+/// Leads from `demoting`, `demoted` or `promoting` to a writable directory.
+awaitable<Result<void>> make_writable(Site& site, Ino dir, Command command, Ended& ended) {
+  // A secondary must not take the directory for demoted from here on.
   CO_TRY_VOID(co_await edit_settings(site.client, [&](wire::RingSettings& settings) -> Result<void> {
     auto* mirror = mutable_mirror(settings, dir);
+    if (mirror == nullptr || mirror->state() == wire::Mirror::SECONDARY) return changed_meanwhile();
+    TRY_VOID(check_allowed(settings, dir, command));
+    mirror->set_state(wire::Mirror::PROMOTING);
+    ended.record = *mirror;
+    return {};
+  }));
+  if (const auto done = co_await set_read_only(site, dir, false);
+      done.code() != Errc::bad_handle && done.code() != Errc::not_found)
+    CO_TRY_VOID(done);
+  const auto writable_at = site.client.runtime().now() + fs::kAncestorsKnownFor;
+  CO_TRY(const auto settings, co_await read_settings(site.client));
+  if (ended.record.has_source()) co_await leave_source(site, settings, command, ended);
+  CO_TRY_VOID(co_await edit_settings(site.client, [dir](wire::RingSettings& now) -> Result<void> {
+    if (find_mirror(now, dir) != nullptr && state_of(now, dir) != State::promoting) return changed_meanwhile();
+    erase_where(*now.mutable_mirrors(), [dir](const auto& one) { return one.dir() == dir; });
+    return {};
+  }));
+  co_await site.client.runtime().sleep(std::max<Duration>(writable_at - site.client.runtime().now(), {}));
+  co_return Result<void>();
+}
+
+/// Makes the service give way, and runs the work as the secondary's last worker.
+awaitable<Result<void>> run_last(Site& site, Worker& worker, Ino dir, Command command,
+                                 std::function<awaitable<Result<void>>()> work) {
+  CO_TRY_VOID(co_await set_paused(site.client, dir, true));
+  co_return co_await worker.run([&]() -> awaitable<Result<void>> {
+    CO_TRY_VOID(co_await work());
+    co_return co_await end_secondary(site, dir, command);
+  });
+}
+
+awaitable<Result<void>> take_over(Site& site, Worker& worker, const wire::Mirror& mirror, Ended& ended) {
+  CO_TRY_VOID(check_verdict(mirror));
+  co_return co_await site.primaries.connect(mirror, [&](RingClient& source) -> awaitable<Result<void>> {
+    CO_TRY(const auto before, co_await check_demoted(source, mirror));
+    ended.unflushed.assign(before.unflushed().begin(), before.unflushed().end());
+    co_return co_await run_last(site, worker, mirror.dir(), Command::promote, [&]() -> awaitable<Result<void>> {
+      CO_TRY_VOID(co_await worker.sync(source));
+      CO_TRY(const auto after, co_await check_demoted(source, mirror));
+      if (after.demotion() == before.demotion()) co_return Result<void>();
+      co_return Error{Errc::busy, "the primary was writable in between: run the command again"};
+    });
+  });
+}
+}  // namespace
+
+awaitable<Result<void>> begin_demotion(Site& site, Ino dir, std::string path, Command command) {
+  CO_TRY(const auto attr, co_await live_directory(site.client, dir));
+  const auto demotion = site.client.runtime().random();
+  CO_TRY_VOID(co_await edit_settings(site.client, [&](wire::RingSettings& settings) -> Result<void> {
+    const auto state = state_of(settings, dir);
+    TRY_VOID(check_allowed(settings, dir, command));
+    if (state == State::secondary) return changed_meanwhile();
+    auto* mirror = mutable_mirror(settings, dir);
     if (mirror == nullptr) mirror = settings.add_mirrors();
-    if (mirror->state() == wire::Mirror::SECONDARY)
-      return {Errc::exists, "it is a secondary, and so read-only already"};
-    if (mirror->state() == wire::Mirror::PROMOTING) mirror->set_state(wire::Mirror::DEMOTING);
+    // `chordfs recover` may have made the directory writable behind the record's back.
+    if (state != State::demoted || !attr.read_only()) {
+      mirror->Clear();
+      mirror->set_demotion(demotion);
+    }
     mirror->set_dir(dir);
     mirror->set_path(path);
     return {};
@@ -54,224 +167,79 @@ awaitable<Result<void>> begin_demotion(Site& site, Ino dir, std::string path) {
   co_return co_await set_read_only(site, dir, true);
 }
 
-awaitable<Result<bool>> is_empty(Client& client, Ino dir, std::uint64_t cut) {
-  TreeView view(client, dir, cut);
-  for (std::optional<std::uint64_t> after = 0; after;) {
-    CO_TRY(const auto page, co_await view.list_after(dir, *after, 1));
-    if (!page.entries.empty()) co_return false;
-    after = page.next;
-  }
-  co_return true;
-}
-
-/// Returns the hold that the source has kept since it was promoted in place of this directory.
-awaitable<Result<std::optional<wire::Hold>>> find_failback(Client& client, const wire::RingSettings& of_source,
-                                                           const wire::Mirror& wanted) {
-  for (const auto& hold : of_source.holds()) {
-    if (hold.snapshot().dir() != wanted.source().dir() || hold.former().snapshot().dir() != wanted.dir()) continue;
-    CO_TRY(const bool is_common, co_await still_exists(client, hold.former().snapshot()));
-    if (is_common) co_return std::optional(hold);
-  }
-  co_return std::optional<wire::Hold>();
-}
-
-awaitable<Result<wire::Mirror>> reconfigure(RingClient& client, const wire::Mirror& wanted) {
-  return change_mirror(client, wanted.dir(), [&](wire::Mirror& mirror) -> Result<void> {
-    if (mirror.source().ring() != wanted.source().ring() || mirror.source().dir() != wanted.source().dir())
-      return {Errc::exists, fmt::format("it mirrors {} of {} already: choose a new directory",
-                                        printable(mirror.source().path()), printable(mirror.source().via()))};
-    *mirror.mutable_source() = wanted.source();
-    mirror.set_every_seconds(wanted.every_seconds());
-    mirror.set_keep(wanted.keep());
-    mirror.set_rate(wanted.rate());
-    return {};
-  });
-}
-
-/// Afterwards no round begins any more.
-awaitable<Result<void>> end_secondary(Site& site, Ino dir, bool keeps_base) {
-  CO_TRY(const auto quotas, co_await list_quotas(site.client));
-  co_return co_await edit_settings(site.client, [&](wire::RingSettings& settings) -> Result<void> {
+awaitable<Result<std::vector<std::string>>> demote(Site& site, Ino dir, std::string path, Force force,
+                                                   std::function<void(const Undrained&)> on_waiting) {
+  CO_TRY_VOID(co_await begin_demotion(site, dir, std::move(path),
+                                      force == Force::yes ? Command::demote_force : Command::demote));
+  CO_TRY(const auto begun, co_await read_settings(site.client));
+  CO_TRY(const auto attr, co_await live_directory(site.client, dir));
+  if (find_mirror(begun, dir) == nullptr || (attr.ino() != 0 && !attr.read_only())) co_return changed_meanwhile();
+  CO_TRY(auto mounts, co_await drain_mounts(site.client, std::move(on_waiting)));
+  auto unflushed = mounts.silent;
+  unflushed.insert(unflushed.end(), mounts.busy.begin(), mounts.busy.end());
+  if (!unflushed.empty() && force == Force::no) co_return not_drained(mounts);
+  CO_TRY_VOID(co_await edit_settings(site.client, [&](wire::RingSettings& settings) -> Result<void> {
     auto* mirror = mutable_mirror(settings, dir);
-    if (mirror == nullptr || mirror->worker() != site.client.last_session())
-      return {Errc::session_closed, "another process has taken over the mirror: see chordfs mirror status"};
-    if (keeps_base && mirror->committed().has_snapshot() && find_hold(settings, mirror->base().id()) == nullptr) {
-      auto& hold = *settings.add_holds();
-      *hold.mutable_snapshot() = mirror->base();
-      *hold.mutable_former() = mirror->committed();
-      hold.set_former_owner(owner_of_holds(mirror->secret()));
-    }
-    mirror->set_state(wire::Mirror::PROMOTING);
-    if (!quotas.empty()) settings.set_quotas(true);
-    return {};
-  });
-}
-
-awaitable<Result<void>> check_demoted(RingClient& source, const wire::Mirror& mirror) {
-  const auto settings = co_await read_settings(source);
-  if (!settings) co_return at_primary(mirror, settings.error());
-  CO_TRY(const auto dir, co_await live_directory(source, mirror.source().dir()));
-  if (const auto* other = find_mirror(*settings, mirror.source().dir());
-      other != nullptr && other->state() == wire::Mirror::DEMOTED && dir.read_only())
-    co_return Result<void>();
-  co_return Error{Errc::not_permitted,
-                  fmt::format("the primary is not demoted: run chordfs mirror demote for {} there first",
-                              printable(mirror.source().path()))};
-}
-}  // namespace
-
-awaitable<Result<void>> check_target(Site& site, Ino dir, bool is_parent) {
-  CO_TRY_VOID(co_await require_feature(site.client, feature::kMirrors));
-  CO_TRY(const auto settings, co_await read_settings(site.client));
-  std::set<Ino> others;
-  for (const auto& mirror : settings.mirrors()) others.insert(mirror.dir());
-  for (const auto& hold : settings.holds()) others.insert(hold.snapshot().dir());
-  if (!is_parent) others.erase(dir);
-  for (const auto other : others) {
-    CO_TRY(const bool is_nested, co_await (is_parent ? lies_within : overlap)(site.client, dir, other));
-    if (is_nested)
-      co_return Error{Errc::invalid,
-                      fmt::format("mirrors cannot be nested, and {} is part of one: choose a directory outside of it",
-                                  printable((co_await known_path(site.client, other)).value_or("another directory")))};
-  }
-  if (is_parent || find_mirror(settings, dir) != nullptr) co_return Result<void>();
-  CO_TRY(const bool is_unused, co_await is_empty(site.client, dir, 0));
-  co_return is_unused ? Result<void>() : not_empty();
-}
-
-awaitable<Result<wire::Mirror>> add(Site& site, RingClient& source, wire::Mirror wanted) {
-  auto& client = site.client;
-  auto& runtime = client.runtime();
-  const auto dir = wanted.dir();
-  CO_TRY_VOID(co_await check_target(site, dir));
-  const auto of_source = co_await read_settings(source);
-  const auto usable = of_source ? co_await check_source(source, *of_source, wanted.source().dir()) : of_source.error();
-  if (!usable) co_return at_primary(wanted, usable.error());
-  wanted.mutable_source()->set_ring(source.ring().bytes());
-  wanted.mutable_source()->set_path((co_await known_path(source, wanted.source().dir())).value_or(wanted.path()));
-  if (auto changed = co_await reconfigure(client, wanted); changed.code() != Errc::not_found) co_return changed;
-
-  CO_TRY(const auto now, co_await ring_time(client));
-  CO_TRY(const auto failback, co_await find_failback(client, *of_source, wanted));
-  CO_TRY_VOID(co_await begin_demotion(site, dir, wanted.path()));
-  if (failback) {
-    *wanted.mutable_base() = failback->former().snapshot();
-    *wanted.mutable_committed()->mutable_snapshot() = failback->snapshot();
-    wanted.mutable_committed()->set_at(failback->former().at());
-    wanted.set_failback(failback->snapshot().id());
-  } else {
-    CO_TRY(*wanted.mutable_base(), co_await take_snapshot(client, dir, snapshot_name(runtime, kMirrored, 0)));
-    CO_TRY(const bool is_unused, co_await is_empty(client, dir, wanted.base().cut()));
-    if (!is_unused) {
-      CO_TRY_VOID(co_await remove_snapshot(client, wanted.base()));
-      co_return Error{Errc::not_empty,
-                      "it is not empty, and has no snapshot in common with the source: choose a new directory. "
-                      "This one is read-only until chordfs mirror promote --force"};
-    }
-  }
-  wanted.set_state(wire::Mirror::SECONDARY);
-  wanted.set_secret(random_uuid(runtime).bytes());
-  wanted.set_added(now.latest);
-  CO_TRY_VOID(co_await edit_settings(client, [&](wire::RingSettings& settings) -> Result<void> {
-    auto* mirror = mutable_mirror(settings, dir);
-    if (mirror != nullptr && mirror->secret() == wanted.secret()) return {};
-    if (mirror == nullptr || mirror->state() > wire::Mirror::DEMOTED)
-      return {Errc::busy, "another command has changed its role meanwhile: see chordfs mirror status"};
-    *mirror = wanted;
-    erase_where(*settings.mutable_holds(), [&](const wire::Hold& hold) {
-      return hold.snapshot().dir() == dir &&
-             (hold.owner() == 0 || (failback && hold.owner() == failback->former_owner()));
-    });
-    return {};
-  }));
-  co_return wanted;
-}
-
-awaitable<Result<void>> demote(Site& site, Ino dir, std::string path) {
-  auto& client = site.client;
-  auto& runtime = client.runtime();
-  CO_TRY(const auto before, co_await read_settings(client));
-  if (find_mirror(before, dir) == nullptr &&
-      std::ranges::none_of(before.holds(), [dir](const auto& hold) { return hold.snapshot().dir() == dir; }))
-    co_return Error{Errc::not_found, "no other ring mirrors this directory: see chordfs mirror status"};
-  CO_TRY_VOID(co_await begin_demotion(site, dir, std::move(path)));
-  CO_TRY(const auto settings, co_await read_settings(client));
-  for (const auto until = runtime.now() + kNodesHearWithin;; co_await runtime.sleep(kNodesLookEvery)) {
-    CO_TRY(const auto nodes, co_await client.walk(false));
-    if (std::ranges::all_of(nodes, [&](const auto& node) { return node.settings() >= settings.number(); })) break;
-    if (runtime.now() >= until)
-      co_return Error{Errc::busy, "some nodes have not heard of the demotion: run the command again"};
-  }
-  co_await runtime.sleep(kMountsHearWithin);
-  co_return co_await edit_settings(client, [dir](wire::RingSettings& now) -> Result<void> {
-    auto* mirror = mutable_mirror(now, dir);
-    if (mirror == nullptr || mirror->state() > wire::Mirror::DEMOTED)
-      return {Errc::busy, "another command has changed its role meanwhile: see chordfs mirror status"};
+    if (mirror == nullptr || mirror->state() > wire::Mirror::DEMOTED ||
+        mirror->demotion() != find_mirror(begun, dir)->demotion())
+      return changed_meanwhile();
     mirror->set_state(wire::Mirror::DEMOTED);
-    return {};
-  });
-}
-
-awaitable<Result<void>> promote(Site& site, Worker& worker, Ino dir, RingClient* source) {
-  CO_TRY(const auto mirror, co_await read_mirror(site.client, dir));
-  if (source == nullptr && !has_commit(mirror))
-    co_return Error{Errc::not_permitted, "its first copy is not complete. chordfs mirror rm keeps what has arrived"};
-  if (source != nullptr) CO_TRY_VOID(co_await check_demoted(*source, mirror));
-  // This makes the service give way.
-  CO_TRY_VOID(co_await set_paused(site.client, dir, true));
-  CO_TRY_VOID(co_await worker.run([&]() -> awaitable<Result<void>> {
-    CO_TRY_VOID(co_await (source != nullptr ? worker.sync(*source) : worker.roll_back()));
-    if (source != nullptr) CO_TRY_VOID(co_await check_demoted(*source, mirror));
-    co_return co_await end_secondary(site, dir, true);
-  }));
-  co_return co_await make_writable(site, dir);
-}
-
-awaitable<Result<void>> remove(Site& site, Worker& worker, Ino dir, bool rolls_back) {
-  CO_TRY_VOID(co_await set_paused(site.client, dir, true));
-  CO_TRY_VOID(co_await worker.run([&]() -> awaitable<Result<void>> {
-    // An incomplete first copy may be all that is left of the primary.
-    if (rolls_back && has_commit(worker.record())) CO_TRY_VOID(co_await worker.roll_back());
-    co_return co_await end_secondary(site, dir, false);
-  }));
-  CO_TRY_VOID(co_await make_writable(site, dir));
-  co_return has_commit(worker.record()) ? Result<void>()
-                                        : co_await remove_snapshot(site.client, worker.record().base());
-}
-
-awaitable<Result<void>> make_writable(Site& site, Ino dir) {
-  // A secondary must not take the directory for demoted from here on.
-  CO_TRY_VOID(co_await edit_settings(site.client, [dir](wire::RingSettings& settings) -> Result<void> {
-    auto* mirror = mutable_mirror(settings, dir);
-    if (mirror == nullptr) return {};
-    if (mirror->state() == wire::Mirror::SECONDARY) return {Errc::busy, "it has become a secondary meanwhile"};
-    mirror->set_state(wire::Mirror::PROMOTING);
+    mirror->clear_unflushed();
+    for (const auto& name : unflushed | std::views::take(kNamedMountsMax)) mirror->add_unflushed(name);
     return {};
   }));
-  if (const auto done = co_await set_read_only(site, dir, false);
-      done.code() != Errc::bad_handle && done.code() != Errc::not_found)
-    CO_TRY_VOID(done);
-  CO_TRY_VOID(co_await edit_settings(site.client, [dir](wire::RingSettings& settings) {
-    erase_where(*settings.mutable_mirrors(),
-                [dir](const auto& one) { return one.dir() == dir && one.state() == wire::Mirror::PROMOTING; });
-    return Result<void>();
-  }));
-  co_await site.client.runtime().sleep(fs::kAncestorsKnownFor);
-  co_return Result<void>();
+  co_return unflushed;
 }
 
-awaitable<Result<void>> release_holds(RingClient& source, wire::Mirror mirror) {
-  CO_TRY(const auto settings, co_await read_settings(source));
-  for (const auto& hold : settings.holds())
-    if (is_held_for(mirror, hold)) CO_TRY_VOID(co_await remove_snapshot(source, hold.snapshot(), holder_of(mirror)));
-  co_return Result<void>();
+awaitable<Result<Ended>> promote(Site& site, Worker& worker, Ino dir, Force force) {
+  const auto command = force == Force::yes ? Command::promote_force : Command::promote;
+  CO_TRY(const auto settings, co_await read_settings(site.client));
+  CO_TRY_VOID(check_allowed(settings, dir, command));
+  const auto& mirror = *find_mirror(settings, dir);
+  Ended ended{.was_secondary = mirror.state() == wire::Mirror::SECONDARY};
+  if (ended.was_secondary && force == Force::no) CO_TRY_VOID(co_await take_over(site, worker, mirror, ended));
+  if (ended.was_secondary && force == Force::yes) {
+    if (!has_commit(mirror))
+      co_return Error{Errc::not_permitted, "its first copy is not complete. chordfs mirror rm keeps what has arrived"};
+    CO_TRY_VOID(co_await run_last(site, worker, dir, command, [&] { return worker.roll_back(); }));
+  }
+  CO_TRY_VOID(co_await make_writable(site, dir, command, ended));
+  co_return ended;
+}
+
+awaitable<Result<Ended>> remove(Site& site, Worker& worker, Ino dir, Force force) {
+  CO_TRY(const auto settings, co_await read_settings(site.client));
+  CO_TRY_VOID(check_allowed(settings, dir, Command::rm));
+  Ended ended{.was_secondary = state_of(settings, dir) == State::secondary};
+  if (ended.was_secondary)
+    CO_TRY_VOID(co_await run_last(site, worker, dir, Command::rm, [&]() -> awaitable<Result<void>> {
+      // An incomplete first copy may be all that is left of the primary.
+      co_return force == Force::no&& has_commit(worker.record()) ? co_await worker.roll_back() : Result<void>();
+    }));
+  CO_TRY_VOID(co_await make_writable(site, dir, Command::rm, ended));
+  if (const auto& record = ended.record; !has_commit(record) && is_removable(record, record.base()))
+    CO_TRY_VOID(co_await remove_snapshot(site.client, record.base()));
+  co_return ended;
+}
+
+awaitable<Result<void>> release(RingClient& client, Ino dir, std::string name) {
+  CO_TRY(const auto settings, co_await read_settings(client));
+  CO_TRY_VOID(check_allowed(settings, dir, Command::release));
+  for (const auto& hold : settings.holds()) {
+    if (hold.snapshot().dir() != dir || hold.snapshot().name() != name) continue;
+    CO_TRY_VOID(co_await remove_snapshot(client, hold.snapshot(), wire::ChangeSnapshots::Holder()));
+    CO_TRY_VOID(co_await remove_snapshot(client, hold.snapshot()));
+    co_return co_await wait_until_unmarked(client, dir);
+  }
+  co_return Error{Errc::not_found, fmt::format("it holds no snapshot {}: see chordfs mirror status", printable(name))};
 }
 
 awaitable<Result<void>> set_paused(RingClient& client, Ino dir, bool is_paused) {
-  CO_TRY_VOID(co_await change_mirror(client, dir, [is_paused](wire::Mirror& mirror) {
-    mirror.set_paused(is_paused);
-    return Result<void>();
-  }));
+  CO_TRY_VOID(co_await change_mirror(client, dir, is_paused ? Command::pause : Command::resume,
+                                     [is_paused](wire::Mirror& mirror) {
+                                       mirror.set_paused(is_paused);
+                                       return Result<void>();
+                                     }));
   co_return Result<void>();
 }
 

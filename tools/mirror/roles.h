@@ -1,31 +1,38 @@
 #pragma once
-// These functions make a directory a secondary, or a primary again. Each can be repeated after an interruption.
-// Thread: the Runtime's. Errors: they say what to do, and the caller adds the directory.
+// These functions carry out the commands that change a directory's role (states.h). Each can be repeated after an
+// interruption. Thread: the Runtime's. Errors: they say what to do, and the caller adds the directory.
 
 #include <string>
+#include <vector>
 
+#include "tools/mirror/drain.h"
 #include "tools/mirror/worker.h"
 
 namespace chordfs::mirror {
 
-/// Fails if the directory, or with `is_parent` a new one in it, could not become a secondary. It changes nothing.
-awaitable<Result<void>> check_target(Site& site, Ino dir, bool is_parent = false);
-/// `wanted` has the directory, the source and the settings. The directory must be empty, or be demoted and have a
-/// snapshot in common with the source. If it mirrors that source already, it gets the new settings.
-awaitable<Result<wire::Mirror>> add(Site& site, RingClient& source, wire::Mirror wanted);
+enum class Force : bool { no, yes };
 
-/// Returns when the mounts that are connected refuse changes.
-awaitable<Result<void>> demote(Site& site, Ino dir, std::string path);
+/// Makes the directory read-only, and leaves it in the state `demoting` unless it is demoted.
+awaitable<Result<void>> begin_demotion(Site& site, Ino dir, std::string path, Command command);
+/// Returns when all mounts have written back their changes and refuse further ones. With force it goes on without those
+/// that do not confirm that, and returns their names.
+awaitable<Result<std::vector<std::string>>> demote(Site& site, Ino dir, std::string path, Force force,
+                                                   std::function<void(const Undrained&)> on_waiting);
 
-/// Fetches the final state of the demoted `source`. Without a source, the directory returns to the last commit.
-awaitable<Result<void>> promote(Site& site, Worker& worker, Ino dir, RingClient* source);
-/// Ends the mirror, and keeps no snapshot for a failback. Undoing an unfinished round needs free space.
-awaitable<Result<void>> remove(Site& site, Worker& worker, Ino dir, bool rolls_back);
-/// Undoes demote(), or finishes an interrupted promotion.
-awaitable<Result<void>> make_writable(Site& site, Ino dir);
-/// Releases all that a mirror which has ended holds at its source.
-awaitable<Result<void>> release_holds(RingClient& source, wire::Mirror mirror);
+/// This is how a directory has become writable.
+struct Ended {
+  wire::Mirror record;                 ///< It has no source if the directory was only demoted.
+  bool was_secondary = false;          ///< Otherwise a demotion was undone, or an interrupted command finished.
+  std::vector<std::string> unflushed;  ///< The primary was demoted without these mounts.
+  Result<void> holds, keys;            ///< These say whether the source has dropped the mirror's holds and keys.
+};
+/// Fetches the final state of the demoted primary. With force, the directory returns to the last commit instead.
+awaitable<Result<Ended>> promote(Site& site, Worker& worker, Ino dir, Force force);
+/// Ends the mirror, and keeps no snapshot for a failback. Force leaves an unfinished round as it is.
+awaitable<Result<Ended>> remove(Site& site, Worker& worker, Ino dir, Force force);
 
+/// Removes a snapshot that is held for another ring.
+awaitable<Result<void>> release(RingClient& client, Ino dir, std::string name);
 awaitable<Result<void>> set_paused(RingClient& client, Ino dir, bool is_paused);
 
 }  // namespace chordfs::mirror

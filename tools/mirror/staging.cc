@@ -6,7 +6,6 @@
 
 #include "proto/base/at_once.h"
 #include "proto/wire/posix/inode_flags.h"
-#include "tools/mirror/tree_walk.h"
 
 namespace chordfs::mirror {
 
@@ -94,14 +93,11 @@ awaitable<Result<void>> Staging::for_each_entry(Ino dir, EachEntry each) {
 }
 
 awaitable<Result<void>> Staging::remove_tree(const fs::EntryPlace& place, const wire::Attr& attr) {
-  if (attr.has_snapshots())
-    co_return Error{
-        Errc::not_permitted,
-        fmt::format("a directory in {} has to be removed, but has snapshots: see chordfs snapshot ls", place_.name)};
   CO_TRY_VOID(co_await unlock(attr));
   if (!is_directory(attr)) co_return co_await files_.unlink(place.dir, place.name);
   CO_TRY_VOID(co_await for_each_entry(attr.ino(), std::bind_front(&Staging::remove_tree, this)));
-  co_return co_await files_.remove_directory(place.dir, place.name);
+  co_return co_await (attr.has_snapshots() ? set_aside_(place, attr.ino())
+                                           : files_.remove_directory(place.dir, place.name));
 }
 
 awaitable<Result<void>> Staging::close() {

@@ -26,8 +26,11 @@ class Staging {
     flags = 'f',       ///< This local inode gets its flags last, because they forbid changes.
   };
 
-  Staging(FileSystem& files, Transfer& transfer, fs::EntryPlace place)
-      : files_(files), transfer_(transfer), place_(std::move(place)) {}
+  /// This takes a directory away that is to be removed and empty, but has snapshots of its own.
+  using SetAside = std::function<awaitable<Result<void>>(const fs::EntryPlace&, Ino)>;
+
+  Staging(FileSystem& files, Transfer& transfer, fs::EntryPlace place, SetAside set_aside)
+      : files_(files), transfer_(transfer), place_(std::move(place)), set_aside_(std::move(set_aside)) {}
   /// Finds the directory of an interrupted round.
   awaitable<Result<void>> open();
 
@@ -51,6 +54,7 @@ class Staging {
   FileSystem& files_;
   Transfer& transfer_;
   const fs::EntryPlace place_;
+  const SetAside set_aside_;
   Ino dir_ = 0;
   bool is_resumed_ = false;
   Semaphore making_{1}, flagging_{1};

@@ -6,10 +6,11 @@
 // Runtime's.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "proto/base/tunable.h"
-#include "proto/client/client.h"
+#include "proto/snapshots/tree_view.h"
 
 namespace chordfs::mirror {
 
@@ -31,7 +32,9 @@ class Transfer {
 
   /// Counts bytes from the source, and waits until the rate allows them.
   awaitable<Result<void>> charge(std::uint64_t bytes);
-  /// Returns the bytes of an extent of up to kMirrorReadBytes.
+  /// Returns charge() for a view of the source.
+  TreeView::Meter meter() { return std::bind_front(&Transfer::charge, this); }
+  /// Returns the bytes of an extent, which should not be much longer than kMirrorReadBytes.
   awaitable<Result<Bytes>> read(Client& source, const wire::Extent& extent);
   using Reservation = std::shared_ptr<void>;
   /// Hold this from reading bytes until they are stored. It bounds memory, and what an interruption wastes.

@@ -1,6 +1,7 @@
 #include "tools/mirror/tree_sync.h"
 
 #include <fmt/format.h>
+#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <optional>
@@ -10,12 +11,17 @@
 #include "fuse/fs/core/transactions.h"
 #include "proto/base/at_once.h"
 #include "proto/base/lru.h"
+#include "proto/base/reached.h"
+#include "proto/base/text/printable.h"
+#include "proto/snapshots/catalog.h"
+#include "proto/snapshots/compare.h"
 #include "proto/snapshots/tree_diff.h"
 #include "proto/wire/posix/amount.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
 #include "tools/mirror/file_sync.h"
 #include "tools/mirror/tree_walk.h"
+#include "tools/tree/attributes.h"
 
 namespace chordfs::mirror {
 
@@ -70,16 +76,23 @@ class TreeSync {
     CO_TRY(top.copy, co_await files_.get_attributes(task_.copy.dir()));
     if (is_incremental_) CO_TRY_VOID(co_await find_changes());
     if ((top.copy.flags() & kFlagsSticking) != 0) CO_TRY_VOID(co_await set_flags(files_, top.copy.ino(), 0));
+    CO_TRY(const auto details, co_await read_details({newer_, top.newer}));
+    CO_TRY_VOID(co_await cli::restrict_to(files_, top.copy, {top.newer, details.xattrs}));
     CO_TRY_VOID(co_await staging_.open());
     CO_TRY_VOID(co_await sync_entries("", top));
+    CO_TRY_VOID(co_await finish_closed_files());
     CO_TRY_VOID(co_await staging_.close());
-    CO_TRY_VOID(co_await sync_attributes(top));
+    CO_TRY_VOID(co_await sync_attributes(top, details.xattrs));
     if ((top.copy.flags() | top.newer.flags()) != 0)
       CO_TRY_VOID(co_await set_flags(files_, top.copy.ino(), top.newer.flags()));
     CO_TRY_VOID(co_await files_.sync_all());
     // What was read counts only if the snapshots are still there.
     for (auto* view : {&older_, &newer_, &copy_}) CO_TRY_VOID(co_await view->top());
-    co_return std::move(synced_);
+    SyncedNames synced;
+    if (!wanted_) co_return synced;
+    synced.emplace();
+    for (auto& [path, names] : *wanted_) synced->emplace(path, std::move(names.hashes));
+    co_return synced;
   }
 
  private:
@@ -90,6 +103,8 @@ class TreeSync {
     wire::Attr older, newer, copy;
     std::string old_path;
     bool is_fresh = false;  ///< The copy was made just now.
+    /// It may still have names that it is to lose, or that lie in directories whose permissions are not yet right.
+    bool has_other_names = false;
   };
 
   // ---- What to look at ----
@@ -97,35 +112,53 @@ class TreeSync {
   awaitable<Result<void>> find_changes() {
     auto changed = co_await list_changed_names(
         task_.source,
-        {.dir = task_.newer.dir(), .older = older_.cut(), .newer = newer_.cut(), .names_max = kMirrorChangesMax});
+        {.dir = task_.newer.dir(), .older = older_.cut(), .newer = newer_.cut(), .names_max = kMirrorChangesMax},
+        {&older_, &newer_});
     if (changed.code() == Errc::not_supported) co_return Result<void>();
     CO_TRY_VOID(changed);
-    auto& wanted = synced_.emplace();
     auto next = changed->begin();
     CO_TRY_VOID(co_await at_once(runtime_, changed->size(), kPathsAtOnce, [&](std::size_t) -> awaitable<Result<void>> {
-      auto& [dir, hashes] = *next++;
-      CO_TRY(auto path, co_await newer_.path_of(dir));
-      if (path) wanted[*path].merge(hashes);
-      while (path && !path->empty()) {
-        auto [parent, name] = split_last(*path);
-        wanted[parent].insert(name_hash(name));
-        path = std::move(parent);
-      }
+      CO_TRY_VOID(co_await newer_.path_of(next++->first));
       co_return transfer_.check();
     }));
-    if (newer_.lacks_names()) synced_.reset();
+    if (newer_.lacks_names()) co_return Result<void>();
+
+    auto& wanted = wanted_.emplace();
+    std::map<Ino, decltype(wanted.begin())> by_ino{{task_.newer.dir(), wanted.try_emplace("").first}};
+    wanted[""].hashes = std::move((*changed)[task_.newer.dir()]);
+    for (const auto& dir : newer_.directories()) {
+      auto& [above, of_parent] = *by_ino.at(dir.parent());
+      const auto own = by_ino[dir.dir()] = wanted.try_emplace(path_below(above, dir.name())).first;
+      own->second.hashes = std::move((*changed)[dir.dir()]);
+      const auto hash = name_hash(dir.name());
+      // A directory whose entries change needs its time back, even if its inode is not listed.
+      if (!own->second.hashes.empty()) of_parent.hashes.insert(hash);
+      if (of_parent.hashes.contains(hash)) continue;
+      auto& passed = of_parent.passed[dir.name()];
+      passed.set_ino(dir.dir());
+      passed.set_type(wire::FILE_DIRECTORY);
+    }
     co_return Result<void>();
   }
 
   awaitable<Result<void>> sync_entries(std::string path, const Inode& dir) {
-    const std::set<std::uint64_t>* only = nullptr;
-    if (synced_ && dir.older.ino() != 0) {
-      const auto found = synced_->find(path);
-      if (found == synced_->end()) co_return Result<void>();
-      if (found->second.size() <= kMirrorChangesPerDirectoryMax) only = &found->second;
+    const TreeWalk::Selection* only = nullptr;
+    if (wanted_ && dir.older.ino() != 0) {
+      const auto found = wanted_->find(path);
+      if (found == wanted_->end()) co_return Result<void>();
+      if (found->second.hashes.size() <= kMirrorChangesPerDirectoryMax) only = &found->second;
     }
-    co_return co_await walk_.for_each_name({"", std::move(path), dir.older, dir.newer}, only,
-                                           [&](const Pair& pair) { return sync_name(dir, pair); });
+    co_return co_await walk_.for_each_name({"", std::move(path), dir.older, dir.newer}, only, [&](const Pair& pair) {
+      return pair.is_passed ? pass(dir, pair) : sync_name(dir, pair);
+    });
+  }
+
+  awaitable<Result<void>> pass(const Inode& dir, const Pair& pair) {
+    REACHED("round passes a directory without reading it");
+    Inode inode{.older = pair.left, .newer = pair.right};
+    CO_TRY(inode.copy, co_await look_up(files_, {dir.copy.ino(), pair.name}));
+    if (!is_directory(inode.copy)) co_return lost_copy();
+    co_return co_await sync_entries(pair.path, inode);
   }
 
   // ---- Names ----
@@ -133,7 +166,9 @@ class TreeSync {
   awaitable<Result<void>> sync_name(const Inode& dir, const Pair& pair) {
     const Place place{dir.copy.ino(), pair.name};
     Inode inode{.newer = pair.right};
-    const bool stays = is_incremental_ && pair.left.ino() == pair.right.ino();
+    // A full copy keeps the directories, with their snapshots.
+    const bool stays =
+        is_incremental_ ? pair.left.ino() == pair.right.ino() : is_directory(pair.left) && is_directory(pair.right);
     if (stays) inode.older = pair.left;
     if (stays && is_unchanged(inode)) {
       forget_name(pair.path);
@@ -150,6 +185,8 @@ class TreeSync {
       not_busy_.notify_all();
     });
     if (!stays) CO_TRY_VOID(co_await find_older(inode));
+    inode.has_other_names = !is_directory(inode.newer) && (stays ? inode.older.nlink() > 1 : inode.older.ino() != 0);
+    if (inode.has_other_names) CO_TRY_VOID(co_await note_if_equal(inode));
     // Whatever has the name now is right: it stays, or an interrupted run has put it there.
     if (!dir.is_fresh) {
       CO_TRY(inode.copy, co_await look_up(files_, place));
@@ -163,9 +200,17 @@ class TreeSync {
 
   /// The index also lists files that were only read. A foreign change of these must not pass for the round's own.
   void forget_name(const std::string& path) {
-    if (!synced_) return;
+    if (!wanted_) return;
     const auto [dir, name] = split_last(path);
-    if (const auto names = synced_->find(dir); names != synced_->end()) names->second.erase(name_hash(name));
+    if (const auto names = wanted_->find(dir); names != wanted_->end()) names->second.hashes.erase(name_hash(name));
+  }
+
+  /// A file that has only been renamed or linked stays readable throughout.
+  awaitable<Result<void>> note_if_equal(const Inode& inode) {
+    if (done_.contains(inode.newer.ino()) || closed_.contains(inode.newer.ino())) co_return Result<void>();
+    CO_TRY(const bool is_equal, co_await are_equal({older_, inode.older}, {newer_, inode.newer}));
+    if (is_equal) done_.put(inode.newer.ino(), true);
+    co_return Result<void>();
   }
 
   static Error lost_copy() {
@@ -225,6 +270,8 @@ class TreeSync {
     CO_TRY(const auto ino, co_await copy_at(inode.old_path));
     CO_TRY(inode.copy, co_await files_.get_attributes(ino));
     CO_TRY_VOID(co_await staging_.unlock(inode.copy));
+    // The new place may be open to users who must not see what it holds now.
+    if (is_directory(inode.copy) || !is_done(inode)) CO_TRY_VOID(co_await cli::close_to_all(files_, inode.copy));
     if (!is_directory(inode.copy)) {
       CO_TRY(inode.copy, co_await files_.link(ino, place.dir, place.name));
       co_return Result<void>();
@@ -240,7 +287,30 @@ class TreeSync {
     } else {
       CO_TRY(from, co_await staging_.place_for(Staging::Kind::moved, ino));
     }
-    co_return co_await files_.rename(from.dir, from.name, place.dir, place.name, Rename::plain);
+    CO_TRY_VOID(co_await files_.rename(from.dir, from.name, place.dir, place.name, Rename::plain));
+    CO_TRY(inode.copy, co_await files_.get_attributes(ino));
+    co_return Result<void>();
+  }
+
+  /// Only an administrator removes snapshots, so their directory leaves the mirror, and its schedule ends.
+  awaitable<Result<void>> set_aside(const Place& place, Ino dir) {
+    REACHED("removed directory with snapshots is set aside");
+    CO_TRY(const auto schedules, co_await list_schedules(task_.client, dir));
+    wire::Schedule none;
+    none.set_dir(dir);
+    if (!schedules.empty()) CO_TRY_VOID(co_await set_schedule(task_.client, std::move(none)));
+    CO_TRY(auto removed, co_await look_up(files_, {kRootIno, std::string(kRemovedName)}));
+    if (removed.ino() == 0) {
+      CO_TRY(removed, co_await files_.make(kRootIno, std::string(kRemovedName),
+                                           {.type = wire::FILE_DIRECTORY, .mode = 0700}, {}));
+    }
+    CO_TRY(const auto path, co_await copy_.path_of(dir));
+    constexpr std::size_t kKeptNameBytes = 200;
+    const auto name = fmt::format("{}-{:x}", split_last(path.value_or("")).second.substr(0, kKeptNameBytes), dir);
+    CO_TRY_VOID(co_await files_.rename(place.dir, place.name, removed.ino(), name, Rename::plain));
+    spdlog::warn("{} was removed at the primary. Its snapshots here are now in /{}/{}", printable(path.value_or(name)),
+                 kRemovedName, printable(name));
+    co_return Result<void>();
   }
 
   awaitable<Result<void>> make_here(Inode& inode, const Place& place) {
@@ -260,7 +330,7 @@ class TreeSync {
     const auto& like = inode.newer;
     NewObject object{.type = like.type(), .mode = like.mode() & 0700, .rdev = like.rdev()};
     if (like.type() == wire::FILE_SYMLINK) {
-      CO_TRY(auto details, co_await read_details(newer_, like, transfer_));
+      CO_TRY(auto details, co_await read_details({newer_, like}));
       object.target = std::move(details.target);
     }
     CO_TRY(inode.copy,
@@ -272,57 +342,67 @@ class TreeSync {
   // ---- Inodes ----
 
   static bool is_unchanged(const Inode& inode) {
-    return !is_directory(inode.newer) && inode.older.version() == inode.newer.version() &&
-           inode.older.ctime() == inode.newer.ctime();
+    return !is_directory(inode.newer) && is_untouched(inode.older, inode.newer);
   }
 
   /// The modification time is set last. It shows that a file is done, unless the file had that time before.
   bool is_done(const Inode& inode) const {
     const auto mtime = inode.newer.mtime();
-    return done_.contains(inode.newer.ino()) ||
+    return done_.contains(inode.newer.ino()) || closed_.contains(inode.newer.ino()) ||
            (!inode.is_fresh && inode.copy.mtime() == mtime && inode.copy.size() == inode.newer.size() &&
             (inode.older.ino() == 0 || inode.older.mtime() != mtime));
   }
 
   awaitable<Result<void>> sync_inode(const std::string& path, const Inode& inode) {
     if (is_unchanged(inode)) co_return Result<void>();
-    const auto& [older, newer, copy, old_path, is_fresh] = inode;
+    const auto &older = inode.older, &newer = inode.newer, &copy = inode.copy;
     CO_TRY_VOID(co_await staging_.unlock(copy));
-    if (is_directory(newer)) CO_TRY_VOID(co_await sync_entries(path, inode));
-    if (is_directory(newer) || !is_done(inode)) {
-      if (newer.type() == wire::FILE_REGULAR && (newer.size() > 0 || copy.size() > 0)) {
-        FileSync file({task_.source, files_, transfer_, staging_}, {older_, older, transfer_},
-                      {newer_, newer, transfer_}, newer.size());
-        CO_TRY_VOID(co_await file.run(copy.ino()));
-      }
-      CO_TRY_VOID(co_await sync_attributes(inode));
-      if (!is_directory(newer) && newer.nlink() > 1) done_.put(newer.ino(), true);
-    }
+    if (is_directory(newer) || !is_done(inode)) CO_TRY_VOID(co_await rewrite(path, inode));
     if (((older.flags() | newer.flags() | copy.flags()) & kFlagsSticking) != 0)
       co_return co_await staging_.set_flags_last(copy.ino(), newer.flags());
     co_return copy.flags() != newer.flags() ? co_await set_flags(files_, copy.ino(), newer.flags()) : Result<void>();
   }
 
-  awaitable<Result<void>> sync_xattrs(const Inode& inode) {
-    const auto ino = inode.copy.ino();
-    CO_TRY(auto wanted, co_await read_details(newer_, inode.newer, transfer_));
-    CO_TRY(const auto names, co_await files_.list_xattrs(ino));
-    for (const auto& name : names) {
-      CO_TRY(const auto value, co_await files_.get_xattr(ino, name));
-      if (const auto same = wanted.xattrs.find(name); same != wanted.xattrs.end() && same->second == value)
-        wanted.xattrs.erase(same);
-      else
-        CO_TRY_VOID(co_await files_.remove_xattr(ino, name));
+  /// Permissions narrow before the contents change, and widen afterwards.
+  awaitable<Result<void>> rewrite(const std::string& path, const Inode& inode) {
+    const auto &newer = inode.newer, &copy = inode.copy;
+    Details details;
+    if (inode.has_other_names) {
+      CO_TRY_VOID(co_await cli::close_to_all(files_, copy));
+    } else {
+      if (!newer.no_xattrs()) {
+        CO_TRY(details, co_await read_details({newer_, newer}));
+      }
+      if (!inode.is_fresh) CO_TRY_VOID(co_await cli::restrict_to(files_, copy, {newer, details.xattrs}));
     }
-    for (const auto& [name, value] : wanted.xattrs)
-      CO_TRY_VOID(co_await files_.set_xattr(ino, name, value, SetXattr::any));
+    if (is_directory(newer)) CO_TRY_VOID(co_await sync_entries(path, inode));
+    if (newer.type() == wire::FILE_REGULAR && (newer.size() > 0 || copy.size() > 0)) {
+      FileSync file({task_.source, files_, transfer_, staging_}, {older_, inode.older}, {newer_, newer}, newer.size());
+      CO_TRY_VOID(co_await file.run(copy.ino()));
+    }
+    if (inode.has_other_names) {
+      closed_[newer.ino()] = {.newer = newer, .copy = copy};
+      co_return Result<void>();
+    }
+    CO_TRY_VOID(co_await sync_attributes(inode, details.xattrs));
+    if (!is_directory(newer) && newer.nlink() > 1) done_.put(newer.ino(), true);
     co_return Result<void>();
   }
 
-  awaitable<Result<void>> sync_attributes(const Inode& inode) {
+  /// After an interruption their times show that they are not done, so they come here again.
+  awaitable<Result<void>> finish_closed_files() {
+    auto next = closed_.begin();
+    co_return co_await at_once(runtime_, closed_.size(), kPathsAtOnce, [&](std::size_t) -> awaitable<Result<void>> {
+      const auto& inode = next++->second;
+      CO_TRY_VOID(transfer_.check());
+      CO_TRY(const auto details, co_await read_details({newer_, inode.newer}));
+      co_return co_await sync_attributes(inode, details.xattrs);
+    });
+  }
+
+  awaitable<Result<void>> sync_attributes(const Inode& inode, const Xattrs& xattrs) {
     const auto& wanted = inode.newer;
     const auto ino = inode.copy.ino();
-    if (!wanted.no_xattrs() || !inode.copy.no_xattrs()) CO_TRY_VOID(co_await sync_xattrs(inode));
     if (wanted.quota() != inode.copy.quota()) {
       wire::SetQuota quota;
       quota.set_dir(ino);
@@ -331,18 +411,12 @@ class TreeSync {
     }
     // A power cut must not take the contents and leave the time.
     if (files_.client().relaxed()) CO_TRY_VOID(co_await files_.sync_directory(ino));
-    CO_TRY(const auto now, co_await files_.get_attributes(ino));
     bool is_split = false;
     if (is_directory(wanted)) {
       CO_TRY(is_split, co_await outdate_partition_notes(files_.client(), ino));
     }
-    if (!is_split && has_same_attributes(now, wanted)) co_return Result<void>();
-    CO_TRY_VOID(co_await files_.set_attributes(ino, {.mode = wanted.mode(),
-                                                     .uid = wanted.uid(),
-                                                     .gid = wanted.gid(),
-                                                     .atime = wanted.atime(),
-                                                     .mtime = wanted.mtime()}));
-    co_return Result<void>();
+    co_return co_await cli::copy_attributes(files_, ino, {wanted, xattrs},
+                                            is_split ? cli::SetTimes::always : cli::SetTimes::if_different);
   }
 
   const SyncTask task_;
@@ -352,18 +426,24 @@ class TreeSync {
   const bool is_incremental_ = task_.older.id() != 0;
   TreeView copy_{files_.client(), task_.copy.dir(), task_.copy.cut()};
   /// In a full copy, it tells which names are in the way.
-  TreeView older_ = is_incremental_ ? TreeView(task_.source, task_.older.dir(), task_.older.cut())
+  TreeView older_ = is_incremental_ ? TreeView(task_.source, task_.older.dir(), task_.older.cut(), transfer_.meter())
                                     : TreeView(files_.client(), task_.copy.dir(), task_.copy.cut());
-  TreeView newer_{task_.source, task_.newer.dir(), task_.newer.cut()};
-  TreeWalk walk_{runtime_, older_, newer_, transfer_};
-  Staging staging_{files_, transfer_, {task_.copy.dir(), fmt::format(".chordfs-mirror-{:016x}", task_.copy.id())}};
+  TreeView newer_{task_.source, task_.newer.dir(), task_.newer.cut(), transfer_.meter()};
+  TreeWalk walk_{older_, newer_, transfer_, task_.copy.dir()};
+  Staging staging_{files_,
+                   transfer_,
+                   {task_.copy.dir(), fmt::format(".chordfs-mirror-{:016x}", task_.copy.id())},
+                   std::bind_front(&TreeSync::set_aside, this)};
   Lru<std::string, Ino> copies_{kRememberedMax};
   Lru<Ino, bool> done_{kRememberedMax};
   Semaphore moving_{1};
   std::set<Ino> busy_;
   Signal not_busy_;
-  SyncedNames synced_;
+  std::map<Ino, Inode> closed_;  ///< Nobody can read these files until all names and directories are right.
+  /// By the path of their directory. Nothing: all names are compared.
+  std::optional<std::map<std::string, TreeWalk::Selection>> wanted_;
 };
+
 /// Does the work of list_changed_names() without the index, for the directories that both views have at one path.
 awaitable<Result<ChangedNames>> walk_for_changes(TreeView& older, TreeView& newer, std::uint64_t top) {
   ChangedNames changed;
@@ -393,9 +473,10 @@ awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapsho
                                                    const SyncedNames& synced) {
   std::string found;
   if (!synced) co_return found;
-  auto changed = co_await list_changed_names(
-      client, {.dir = after.dir(), .older = before.cut(), .newer = after.cut(), .names_max = kMirrorChangesMax});
   TreeView older(client, before.dir(), before.cut()), newer(client, after.dir(), after.cut());
+  auto changed = co_await list_changed_names(
+      client, {.dir = after.dir(), .older = before.cut(), .newer = after.cut(), .names_max = kMirrorChangesMax},
+      {&older, &newer});
   if (changed.code() == Errc::not_supported) changed = co_await walk_for_changes(older, newer, after.dir());
   CO_TRY_VOID(changed);
   auto next = changed->begin();
@@ -413,8 +494,10 @@ awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapsho
         CO_TRY(auto now, co_await newer.find(dir, hashes));
         for (const auto& [name, attr] : then) now.try_emplace(name);
         for (const auto& [name, attr] : now) {
-          CO_TRY(const bool differs, co_await was_modified(client.runtime(), older, then[name], newer, attr));
-          if (differs) found = path_below(*path, name);
+          const auto below = path_below(*path, name);
+          if (after.dir() == kRootIno && (below + "/").starts_with(fmt::format("{}/", kRemovedName))) continue;
+          CO_TRY(const bool is_equal, co_await are_equal({older, then[name]}, {newer, attr}));
+          if (then[name].ino() != attr.ino() || !is_equal) found = below;
         }
         co_return Result<void>();
       }));
@@ -430,7 +513,8 @@ awaitable<Result<bool>> has_changed_since(Client& client, wire::Snapshot snapsho
   TreeView then(client, snapshot.dir(), snapshot.cut()), now(client, snapshot.dir(), 0);
   CO_TRY(const auto older, co_await then.top());
   CO_TRY(const auto newer, co_await now.top());
-  co_return co_await was_modified(client.runtime(), then, older, now, newer);
+  CO_TRY(const bool is_equal, co_await are_equal({then, older}, {now, newer}));
+  co_return !is_equal;
 }
 
 }  // namespace chordfs::mirror

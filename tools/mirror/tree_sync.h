@@ -9,6 +9,7 @@
 #include <string>
 
 #include "fuse/fs/filesystem.h"
+#include "proto/client/ring_client.h"
 #include "tools/mirror/transfer.h"
 
 namespace chordfs::mirror {
@@ -17,6 +18,7 @@ struct SyncTask {
   Client& source;
   /// These are of one directory of `source`, in either order. If `older` is empty, everything is copied.
   wire::Snapshot older, newer;
+  RingClient& client;
   FileSystem& files;
   wire::Snapshot copy;  ///< This snapshot of the directory to change equals `older`.
 };

@@ -4,27 +4,18 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "proto/snapshots/tree_view.h"
 #include "tools/mirror/transfer.h"
 
 namespace chordfs::mirror {
 
-/// An inode that the snapshot has listed can be missing only because the snapshot was removed.
-awaitable<Result<wire::QueryAnswer>> ask_existing(TreeView& view, std::uint64_t ino, wire::Query query);
-/// These are the parts of an inode that a listing does not bring.
-struct Details {
-  std::string target;
-  std::map<std::string, std::string> xattrs;
-};
-awaitable<Result<Details>> read_details(TreeView& view, const wire::Attr& attr, Transfer& transfer);
-/// Compares one inode at two cuts of the local ring. Its ctime does not count, because a change of its names moves
-/// that.
-awaitable<Result<bool>> was_modified(Runtime& runtime, TreeView& then, const wire::Attr& older, TreeView& now,
-                                     const wire::Attr& newer);
+/// Removed directories that have snapshots are moved into this one in the secondary's root. It is no part of any
+/// mirror.
+inline constexpr std::string_view kRemovedName = ".chordfs-removed";
 
 class TreeWalk {
  public:
@@ -32,25 +23,34 @@ class TreeWalk {
   struct Pair {
     std::string name, path;
     wire::Attr left, right;
+    bool is_passed = false;
+  };
+  /// These are the names of a directory that matter.
+  struct Selection {
+    std::set<std::uint64_t> hashes;
+    /// These directories only lead to others, so they are not read. Their attributes have just the number and the type.
+    TreeView::Entries passed;
   };
   using Visit = std::function<awaitable<Result<void>>(const Pair&)>;
 
-  TreeWalk(Runtime& runtime, TreeView& left, TreeView& right, Transfer& transfer)
-      : runtime_(runtime), left_(left), right_(right), transfer_(transfer) {}
+  /// `copy` is the mirror's directory in the secondary.
+  TreeWalk(TreeView& left, TreeView& right, Transfer& transfer, std::uint64_t copy)
+      : left_(left), right_(right), transfer_(transfer), is_root_(copy == kRootIno) {}
 
-  /// Visits the names of a directory, or only those with these hashes. A visit calls this again to go deeper, if the
+  /// Visits the names of a directory, or only the selected ones. A visit calls this again to go deeper, if the
   /// right side is a directory. The first error gets its path, and aborts the Transfer.
-  awaitable<Result<void>> for_each_name(const Pair& dir, const std::set<std::uint64_t>* only, Visit visit);
+  awaitable<Result<void>> for_each_name(const Pair& dir, const Selection* only, Visit visit);
 
  private:
   static constexpr std::size_t kFilesAtOnce = 64, kDirectoriesAtOnce = 32;
 
   awaitable<Result<void>> visit_page(const Pair& dir, TreeView::Entries left, TreeView::Entries right,
-                                     const Visit& visit);
+                                     const TreeView::Entries& passed, const Visit& visit);
 
-  Runtime& runtime_;
   TreeView &left_, &right_;
+  Runtime& runtime_ = left_.client().runtime();
   Transfer& transfer_;
+  const bool is_root_;
   Semaphore files_{kFilesAtOnce};
   /// A directory takes what is free of these without waiting, because its parent waits for it.
   std::size_t spare_tasks_ = kDirectoriesAtOnce;

@@ -4,14 +4,16 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <ranges>
 #include <utility>
 
 #include "proto/base/at_once.h"
+#include "proto/base/reached.h"
 #include "proto/base/text/printable.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/snapshots/ring_time.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/mirrors.h"
+#include "proto/wire/settings.h"
 
 namespace chordfs::mirror {
 
@@ -22,6 +24,26 @@ constexpr int kPollsPerReport = 5;
 
 Error paused() {
   return {Errc::interrupted, "the mirror is paused: see chordfs mirror resume"};
+}
+
+Error recovered_meanwhile() {
+  return {Errc::stale, "chordfs recover has run during the round. The next one copies everything"};
+}
+
+std::uint64_t epoch_of(const wire::Mirror::Point& point) {
+  return std::max(point.epoch(), epoch_of_cut(point.snapshot().cut()));
+}
+
+/// The next round copies everything.
+void forget_source_snapshot(wire::Mirror& mirror) {
+  mirror.mutable_committed()->set_epoch(epoch_of(mirror.committed()));
+  mirror.mutable_committed()->clear_snapshot();
+  mirror.clear_next();
+}
+
+void keep_base(wire::Mirror& mirror) {
+  if (std::ranges::count(mirror.kept(), mirror.base().id(), &wire::Snapshot::id) == 0)
+    *mirror.add_kept() = mirror.base();
 }
 }  // namespace
 
@@ -47,7 +69,7 @@ awaitable<Result<void>> Worker::acquire() {
     const auto before = record_.worker();
     CO_TRY(const bool is_free, co_await is_fenced(before));
     if (is_free) {
-      CO_TRY(record_, co_await change_mirror(client_, dir_, [&](wire::Mirror& mirror) -> Result<void> {
+      CO_TRY(record_, co_await change_mirror(client_, dir_, Command::sync, [&](wire::Mirror& mirror) -> Result<void> {
                if (mirror.worker() != before) return {};
                mirror.set_worker(session_);
                mirror.set_worker_name(site_.worker_name);
@@ -69,7 +91,7 @@ Result<void> Worker::check_own(const wire::Mirror& mirror) const {
 }
 
 awaitable<Result<void>> Worker::update(std::function<void(wire::Mirror&)> change) {
-  CO_TRY(record_, co_await change_mirror(client_, dir_, [&](wire::Mirror& mirror) -> Result<void> {
+  CO_TRY(record_, co_await change_mirror(client_, dir_, Command::sync, [&](wire::Mirror& mirror) -> Result<void> {
            TRY_VOID(check_own(mirror));
            change(mirror);
            return {};
@@ -83,7 +105,7 @@ awaitable<Result<void>> Worker::refresh() {
 
 awaitable<Result<void>> Worker::report_progress(const bool& is_over, Signal& over) {
   for (int poll = 1; !is_over && !co_await over.wait_for(runtime_, kPollEvery); ++poll) {
-    auto now = co_await change_mirror(client_, dir_, [&](wire::Mirror& mirror) {
+    auto now = co_await change_mirror(client_, dir_, Command::sync, [&](wire::Mirror& mirror) {
       if (poll % kPollsPerReport == 0) *mirror.mutable_progress() = transfer_.progress();
       return check_own(mirror);
     });
@@ -118,39 +140,86 @@ awaitable<Result<void>> Worker::run(std::function<awaitable<Result<void>>()> wor
   co_return done;
 }
 
+// ---- Trust in the base ----
+
+awaitable<Result<void>> Worker::check_read_only(bool restores) {
+  CO_TRY(const auto dir, co_await live_directory(client_, dir_));
+  if (dir.ino() == 0 || dir.read_only()) co_return Result<void>();
+  if (restores) co_return co_await set_read_only(site_, dir_, true);
+  co_return Error{Errc::not_permitted,
+                  "it is writable, so chordfs recover may have lost its promotion. If it is the primary, run chordfs "
+                  "mirror rm --force; if not, chordfs mirror sync --full"};
+}
+
+void Worker::note_full_copy(std::string why) {
+  spdlog::warn("{}: {}, so everything is copied again", printable(record_.path()), why);
+  why_full_ = std::move(why);
+}
+
+/// Nothing is known of the directory, so it is kept as it is, and the full copy begins from there.
+awaitable<Result<void>> Worker::check_own_base() {
+  CO_TRY(const auto epoch, co_await recovery_epoch(client_));
+  if (epoch_of_cut(record_.base().cut()) >= epoch) co_return Result<void>();
+  REACHED("secondary is recovered");
+  const bool is_commit = has_commit(record_) && !record_.dirty();
+  CO_TRY(const auto present, co_await take_local_snapshot(name_stem(kRecovered, record_, runtime_.wall_now())));
+  CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
+    forget_source_snapshot(mirror);
+    if (!is_commit) mirror.mutable_committed()->clear_at();
+    *mirror.mutable_base() = present;
+    keep_base(mirror);
+    mirror.clear_dirty();
+    mirror.set_is_recovered(true);
+  }));
+  note_full_copy("this ring was recovered");
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> Worker::check_source_base(RingClient& source) {
+  CO_TRY(const auto epoch, co_await recovery_epoch(source));
+  CO_TRY(const bool has_base, co_await still_exists(source, record_.committed().snapshot()));
+  CO_TRY(const bool has_next, co_await still_exists(source, record_.next().snapshot()));
+  const bool was_recovered = has_commit(record_) && epoch_of(record_.committed()) < epoch;
+  const bool has_gone_back = was_recovered || (record_.committed().has_snapshot() && !has_base);
+  const bool drops_next = record_.has_next() && (!has_next || epoch_of(record_.next()) < epoch);
+  if (!has_gone_back && !drops_next) co_return Result<void>();
+  REACHED_IF(was_recovered, "primary is recovered");
+  CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
+    mirror.clear_next();
+    if (!has_gone_back) return;
+    forget_source_snapshot(mirror);
+    mirror.mutable_committed()->set_epoch(epoch);
+    keep_base(mirror);
+  }));
+  if (has_gone_back)
+    note_full_copy(was_recovered ? "the primary was recovered" : "the common snapshot is gone at the primary");
+  co_return Result<void>();
+}
+
 // ---- Rounds ----
 
-awaitable<Result<void>> Worker::sync(RingClient& source) {
-  const auto has_base = co_await still_exists(source, record_.committed().snapshot());
-  const auto has_next = has_base ? co_await still_exists(source, record_.next().snapshot()) : has_base;
-  if (!has_next) co_return at_primary(record_, has_next.error());
-  if (!*has_base && record_.committed().has_snapshot()) {
-    spdlog::warn("{}: the common snapshot is gone at the primary, so everything is copied again",
-                 printable(record_.path()));
-    CO_TRY_VOID(co_await forget_source_snapshot());
-  }
+awaitable<Result<void>> Worker::sync(RingClient& source, SyncOptions options) {
+  CO_TRY_VOID(co_await check_read_only(options.full));
+  if (const auto checked = co_await check_source_base(source); !checked) co_return at_primary(record_, checked.error());
+  CO_TRY_VOID(co_await check_own_base());
+  if (options.restart || options.full)
+    CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
+      mirror.clear_next();
+      if (options.full) forget_source_snapshot(mirror);
+    }));
   // A shorter history may be what makes room for the round.
-  const bool resumes = *has_next && record_.has_next();
-  if (resumes) CO_TRY_VOID(co_await prune_history());
-  CO_TRY_VOID(co_await (resumes ? finish_round(source) : roll_back()));
+  if (record_.has_next()) CO_TRY_VOID(co_await prune_history());
+  CO_TRY_VOID(co_await (record_.has_next() ? finish_round(source) : roll_back()));
   const auto next = co_await take_source_snapshot(source);
   if (!next) co_return at_primary(record_, next.error());
+  if (has_commit(record_) && epoch_of(*next) != epoch_of(record_.committed())) co_return recovered_meanwhile();
+  const auto path = co_await known_path(source, record_.source().dir());
   CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
     *mirror.mutable_next() = *next;
     mirror.set_dirty(true);
+    if (path) mirror.mutable_source()->set_path(*path);
   }));
   co_return co_await finish_round(source);
-}
-
-awaitable<Result<void>> Worker::abandon_round() {
-  return update([](wire::Mirror& mirror) { mirror.clear_next(); });
-}
-
-awaitable<Result<void>> Worker::forget_source_snapshot() {
-  return update([](wire::Mirror& mirror) {
-    mirror.mutable_committed()->clear_snapshot();
-    mirror.clear_next();
-  });
 }
 
 awaitable<Result<wire::Mirror::Point>> Worker::take_source_snapshot(RingClient& source) {
@@ -165,7 +234,7 @@ awaitable<Result<wire::Mirror::Point>> Worker::take_source_snapshot(RingClient& 
   wire::Mirror::Point point;
   point.set_at(now.latest);
   CO_TRY(*point.mutable_snapshot(),
-         co_await take_snapshot(source, dir, snapshot_name(runtime_, kMirrored, point.at()), holder_of(record_)));
+         co_await take_named(source, dir, name_stem(kMirrored, record_, point.at(), point.at()), holder_of(record_)));
   // It may have become a secondary meanwhile.
   CO_TRY_VOID(co_await check());
   co_return point;
@@ -173,8 +242,18 @@ awaitable<Result<wire::Mirror::Point>> Worker::take_source_snapshot(RingClient& 
 
 awaitable<Result<void>> Worker::finish_round(RingClient& source) {
   transfer_.set_rate(record_.rate());
+  const auto point = record_.next();
+  const bool is_full = !record_.committed().has_snapshot();
+  const auto commit = [&](wire::Mirror& mirror) {
+    *mirror.mutable_committed() = point;
+    if (!is_full) return;
+    mirror.clear_is_recovered();
+    mirror.mutable_verdict()->set_cut(mirror.base().cut());
+    mirror.mutable_verdict()->clear_differences();
+  };
   const auto done = co_await sync_and_commit(
-      {source, record_.committed().snapshot(), record_.next().snapshot(), site_.files, record_.base()}, record_.next());
+      {source, record_.committed().snapshot(), point.snapshot(), client_, site_.files, record_.base()},
+      name_stem(kMirrored, record_, point.at(), point.snapshot().at()), commit);
   if (done.code() == Errc::no_block || done.code() == Errc::corrupt || done.code() == Errc::disk_full)
     co_return Error{
         done.code(),
@@ -188,13 +267,23 @@ awaitable<Result<void>> Worker::finish_round(RingClient& source) {
 
 awaitable<Result<void>> Worker::roll_back() {
   CO_TRY_VOID(co_await prune_history());
-  const bool has_diverged = !record_.dirty();
+  CO_TRY(const auto epoch, co_await recovery_epoch(client_));
+  // A rollback must not make such a base look trustworthy. And the record may have lost that it was promoted.
+  const bool is_stale = epoch_of_cut(record_.base().cut()) < epoch;
+  if (is_stale)
+    CO_TRY_VOID(co_await update([](wire::Mirror& mirror) {
+      forget_source_snapshot(mirror);
+      mirror.set_is_recovered(true);
+    }));
+  const bool has_diverged = !record_.dirty() || is_stale;
   if (has_diverged) {
     CO_TRY(const bool has_changed, co_await has_changed_since(client_, record_.base()));
     if (!has_changed) co_return Result<void>();
   }
   CO_TRY_VOID(co_await remove_uncommitted(0));
-  CO_TRY(const auto present, co_await take_local_snapshot(has_diverged ? kDiverged : kUnfinished, runtime_.wall_now()));
+  CO_TRY(const auto present,
+         co_await take_local_snapshot(name_stem(has_diverged ? kDiverged : kUnfinished, record_, runtime_.wall_now())));
+  if (epoch_of_cut(present.cut()) != epoch) co_return recovered_meanwhile();
   if (has_diverged) {
     diverged_ = present.name();
     spdlog::warn("{}: changes that the primary lacks are kept in the snapshot {}", printable(record_.path()),
@@ -206,19 +295,25 @@ awaitable<Result<void>> Worker::roll_back() {
   }));
   transfer_.set_rate(0);
   // Restored files are new inodes, so the old snapshot cannot be the next round's base.
-  co_return co_await sync_and_commit({client_, present, record_.base(), site_.files, present}, record_.committed());
+  const auto base = record_.base();
+  co_return co_await sync_and_commit({client_, present, base, client_, site_.files, present}, stem_of(base),
+                                     [&](wire::Mirror& mirror) { mirror.set_superseded(base.id()); });
 }
 
 // ---- Snapshots ----
 
-awaitable<Result<wire::Snapshot>> Worker::take_local_snapshot(std::string_view kind, std::int64_t at) {
+awaitable<Result<wire::Snapshot>> Worker::take_local_snapshot(std::string stem) {
   CO_TRY_VOID(co_await client_.confirm_session());
-  co_return co_await take_snapshot(client_, dir_, snapshot_name(runtime_, kind, at));
+  co_return co_await take_named(client_, dir_, std::move(stem));
 }
 
-awaitable<Result<void>> Worker::sync_and_commit(SyncTask task, wire::Mirror::Point point) {
+awaitable<Result<void>> Worker::sync_and_commit(SyncTask task, std::string stem, Commit commit) {
   CO_TRY(const auto synced, co_await sync_tree(task, transfer_));
-  CO_TRY(const auto taken, co_await take_local_snapshot(kMirrored, point.at()));
+  // What was read before and after a recovery does not fit together.
+  CO_TRY(const auto epoch, co_await recovery_epoch(task.source));
+  if (epoch_of_cut(std::max(task.older.cut(), task.newer.cut())) < epoch) co_return recovered_meanwhile();
+  CO_TRY(const auto taken, co_await take_local_snapshot(std::move(stem)));
+  if (epoch_of_cut(taken.cut()) != epoch_of_cut(task.copy.cut())) co_return recovered_meanwhile();
   CO_TRY(const auto foreign, co_await find_foreign_change(client_, task.copy, taken, synced));
   CO_TRY_VOID(co_await remove_uncommitted(foreign.empty() ? taken.id() : 0));
   CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
@@ -226,7 +321,7 @@ awaitable<Result<void>> Worker::sync_and_commit(SyncTask task, wire::Mirror::Poi
     mirror.clear_dirty();
     if (!foreign.empty()) return;
     *mirror.mutable_base() = taken;
-    *mirror.mutable_committed() = point;
+    commit(mirror);
   }));
   if (foreign.empty()) co_return co_await prune_history();
   co_return Error{Errc::overtaken,
@@ -239,7 +334,7 @@ awaitable<Result<void>> Worker::remove_uncommitted(std::uint64_t except) {
   // an earlier worker that is not newer than `except`. The next commit removes the others.
   CO_TRY_VOID(co_await refresh());
   for (const auto& one : all) {
-    if (!is_mirrored_name(one.name()) || one.cut() <= record_.base().cut() || one.id() == except) continue;
+    if (!is_removable(record_, one) || one.cut() <= record_.base().cut() || one.id() == except) continue;
     // Another secondary of a former primary may still hold it.
     if (const auto done = co_await remove_snapshot(client_, one); done.code() != Errc::not_permitted) CO_TRY_VOID(done);
   }
@@ -255,13 +350,15 @@ awaitable<Result<wire::Mirror::Verifier>> Worker::live_verifier() {
 awaitable<Result<void>> Worker::prune_history() {
   CO_TRY(const auto all, co_await list_snapshots(client_, dir_));
   CO_TRY(const auto verifier, co_await live_verifier());
-  std::uint32_t kept = 1;
-  for (const auto& one : std::views::reverse(all)) {
-    if (!is_mirrored_name(one.name()) || one.cut() >= record_.base().cut() || one.id() == verifier.local()) continue;
-    // The empty snapshots from before the first commit have the time 0.
-    if (!one.name().starts_with("mirror-1970-01-01T00.00.00Z") && ++kept <= record_.keep()) continue;
+  for (const auto& one : expired_snapshots(record_, all)) {
+    if (one.id() == verifier.local()) continue;
     if (const auto done = co_await remove_snapshot(client_, one); done.code() != Errc::not_permitted) CO_TRY_VOID(done);
   }
+  const auto is_gone = [&](const wire::Snapshot& kept) {
+    return std::ranges::count(all, kept.id(), &wire::Snapshot::id) == 0;
+  };
+  if (std::ranges::any_of(record_.kept(), is_gone))
+    CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) { erase_where(*mirror.mutable_kept(), is_gone); }));
   co_return Result<void>();
 }
 

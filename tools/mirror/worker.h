@@ -17,6 +17,11 @@ struct WorkerOptions {
   std::function<void(const wire::Mirror&)> on_progress = [](const wire::Mirror&) {};
 };
 
+struct SyncOptions {
+  bool restart = false;  ///< An interrupted round is rolled back instead of finished.
+  bool full = false;     ///< Everything is copied again.
+};
+
 class Worker {
  public:
   Worker(Site& site, Ino dir, WorkerOptions options) : site_(site), dir_(dir), options_(std::move(options)) {}
@@ -25,17 +30,15 @@ class Worker {
   awaitable<Result<void>> run(std::function<awaitable<Result<void>>()> work);
 
   /// Finishes an interrupted round, and then commits a snapshot that is newer than this call.
-  awaitable<Result<void>> sync(RingClient& source);
+  awaitable<Result<void>> sync(RingClient& source, SyncOptions options = {});
   /// Returns the directory to the last commit. Changes that no round has made are kept in a snapshot.
   awaitable<Result<void>> roll_back();
-  /// An interrupted round is rolled back instead of finished.
-  awaitable<Result<void>> abandon_round();
-  /// The next round copies everything.
-  awaitable<Result<void>> forget_source_snapshot();
 
   const wire::Mirror& record() const { return record_; }
   /// Returns the name of the snapshot that roll_back() has kept, if any.
   const std::string& diverged() const { return diverged_; }
+  /// Returns why sync() has had to copy everything, if it has.
+  const std::string& why_full() const { return why_full_; }
 
  private:
   awaitable<Result<void>> acquire();
@@ -46,12 +49,20 @@ class Worker {
   /// Reads the record again, and fails if another worker has taken over.
   awaitable<Result<void>> refresh();
 
+  awaitable<Result<void>> check_read_only(bool restores);
+  /// These two make the next round a full copy if a ring has gone back in time.
+  awaitable<Result<void>> check_own_base();
+  awaitable<Result<void>> check_source_base(RingClient& source);
+  void note_full_copy(std::string why);
+
   awaitable<Result<wire::Mirror::Point>> take_source_snapshot(RingClient& source);
   awaitable<Result<void>> finish_round(RingClient& source);
   awaitable<Result<void>> release_source_snapshots(RingClient& source);
-  awaitable<Result<wire::Snapshot>> take_local_snapshot(std::string_view kind, std::int64_t at);
-  /// Changes the directory into the task's newer snapshot, which equals this point.
-  awaitable<Result<void>> sync_and_commit(SyncTask task, wire::Mirror::Point point);
+  awaitable<Result<wire::Snapshot>> take_local_snapshot(std::string stem);
+  /// This completes the record, once it has the new base.
+  using Commit = std::function<void(wire::Mirror&)>;
+  /// Changes the directory into the task's newer snapshot, and makes a snapshot of that the base.
+  awaitable<Result<void>> sync_and_commit(SyncTask task, std::string stem, Commit commit);
   /// Removes the mirror's snapshots that were never committed, except for this one.
   awaitable<Result<void>> remove_uncommitted(std::uint64_t except);
   awaitable<Result<void>> prune_history();
@@ -65,7 +76,7 @@ class Worker {
   const std::uint64_t session_ = client_.last_session();
   Transfer transfer_{runtime_, 0};
   wire::Mirror record_;
-  std::string diverged_;
+  std::string diverged_, why_full_;
 };
 
 }  // namespace chordfs::mirror

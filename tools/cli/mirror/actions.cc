@@ -16,19 +16,18 @@
 #include "proto/wire/settings.h"
 #include "tools/cli/access/enrolment.h"
 #include "tools/cli/frame/subprocess.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/mirror/sites.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/output/times.h"
+#include "tools/mirror/pairing.h"
 #include "tools/mirror/roles.h"
 #include "tools/mirror/verify.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 
 namespace {
-constexpr std::uint64_t kEverySecondsDefault = 300;
-constexpr std::uint32_t kKeepDefault = 48;
 /// A worker that is told to pause may first have to wait for a dead primary, and then for its own flush.
 constexpr Duration kWorkerStopsWithin = 3min;
 constexpr std::size_t kDifferencesInJsonMax = 10'000;
@@ -39,11 +38,17 @@ mirror::WorkerOptions in_foreground(Duration patience, bool ignores_pause) {
           }};
 }
 
-void apply_options(const MirrorAsked& asked, wire::Mirror& mirror) {
-  if (asked.every != MirrorAsked::kNotGiven) mirror.set_every_seconds(asked.every);
-  if (asked.keep != MirrorAsked::kNotGiven) mirror.set_keep(static_cast<std::uint32_t>(asked.keep));
-  if (asked.rate != MirrorAsked::kNotGiven) mirror.set_rate(asked.rate);
-  if (!asked.from.empty()) mirror.mutable_source()->set_via(text_of(*parse_endpoints(asked.from)));
+mirror::Options options_of(const MirrorAsked& asked) {
+  mirror::Options options;
+  if (asked.every != MirrorAsked::kNotGiven) options.every_seconds = asked.every;
+  if (asked.keep != MirrorAsked::kNotGiven) options.keep = static_cast<std::uint32_t>(asked.keep);
+  if (asked.rate != MirrorAsked::kNotGiven) options.rate = asked.rate;
+  if (!asked.from.empty()) options.via = text_of(*parse_endpoints(asked.from));
+  return options;
+}
+
+mirror::Force force_of(const MirrorAsked& asked) {
+  return asked.force ? mirror::Force::yes : mirror::Force::no;
 }
 
 void print_settings(const MirrorAsked& asked, const wire::Mirror& mirror) {
@@ -55,6 +60,9 @@ void print_settings(const MirrorAsked& asked, const wire::Mirror& mirror) {
 
 void print_diverged(const MirrorAsked& asked, const mirror::Worker& worker) {
   show_status("");
+  if (!worker.why_full().empty())
+    fmt::print("{}, so everything is copied again. The last state is kept: see chordfs mirror status\n",
+               worker.why_full());
   if (worker.diverged().empty()) return;
   fmt::print("changes that the primary lacks are kept in {}/{}\n",
              printable(joined(asked.path, std::string(kSnapshotsName))), worker.diverged());
@@ -97,43 +105,52 @@ awaitable<Result<void>> fetch_key(RingClient& client, const Token& token, wire::
   co_return Keyring(mirror_keys(enrolled->mirror_of)).keep(enrolled->key);
 }
 
-/// The directory is demoted, or its promotion was interrupted.
-awaitable<Result<void>> promote_in_place(mirror::Site& site, const MirrorAsked& asked, const wire::Mirror& record) {
-  if (record.state() != wire::Mirror::PROMOTING && !asked.force)
-    co_return Error{
-        Errc::not_permitted,
-        "it is demoted, and its secondary may be the primary by now: mirror that with chordfs mirror add. To "
-        "undo the demotion instead, use chordfs mirror promote --force"};
-  CO_TRY_VOID(co_await mirror::make_writable(site, asked.dir));
-  fmt::print("{} is writable again\n", printable(asked.path));
+/// A mirror has the permissions of its own tree, but not those of the directories above its source.
+awaitable<Result<void>> warn_if_more_open(mirror::Site& site, RingClient& source, const wire::Mirror& mirror) {
+  CO_TRY(const auto there, co_await mirror::closed_ancestor(source, mirror.source().dir()));
+  CO_TRY(const auto here, co_await mirror::closed_ancestor(site.client, mirror.dir()));
+  if (there && !here)
+    fmt::print(stderr,
+               "chordfs mirror: warning: at the primary, {} keeps users out of it. Nothing above {} does so here: "
+               "move it into a directory with such permissions before the first round\n",
+               printable(*there), printable(mirror.path()));
   co_return Result<void>();
+}
+
+/// Says what is wrong with the state that a former secondary is left with.
+void print_doubts(const mirror::Ended& ended) {
+  if (ended.record.is_recovered())
+    fmt::print("this ring was recovered after that commit, so files may be missing or older\n");
+  if (const auto count = ended.record.verdict().differences(); count > 0)
+    fmt::print("chordfs mirror verify had found {} difference{} from the primary\n", count, count == 1 ? "" : "s");
+  if (!ended.keys && ended.holds)
+    fmt::print("its keys to {} may still be valid: revoke them there, see chordfs keys. A failback revokes them too\n",
+               printable(ended.record.source().via()));
 }
 }  // namespace
 
 awaitable<Result<void>> mirror_add(mirror::Site& site, const MirrorAsked& asked) {
   CO_TRY_VOID(co_await check_new_target(site, asked));
   wire::Mirror wanted;
-  wanted.set_every_seconds(kEverySecondsDefault);
-  wanted.set_keep(kKeepDefault);
-  if (auto known = co_await mirror::read_mirror(site.client, asked.dir); known.code() != Errc::not_found) {
-    CO_TRY(wanted, std::move(known));
-  }
-  apply_options(asked, wanted);
+  options_of(asked).apply_to(wanted);
   CO_TRY_VOID(co_await fetch_key(site.client, *Token::parse(asked.argument), wanted));
-  CO_TRY_VOID(co_await with_primary(site.client.runtime(), wanted, [&](RingClient& source) -> awaitable<Result<void>> {
+  mirror::Added added;
+  CO_TRY_VOID(co_await site.primaries.connect(wanted, [&](RingClient& source) -> awaitable<Result<void>> {
     if (asked.dir == 0) CO_TRY_VOID(co_await make_with_parents(site.files, asked.path));
     CO_TRY(const auto dir, co_await resolve_directory(site.files, asked.path));
     CO_TRY_VOID(co_await site.files.sync_all());
-    wanted.set_dir(dir.ino());
-    wanted.set_path(asked.path);
-    CO_TRY(wanted, co_await mirror::add(site, source, wanted));
-    co_return Result<void>();
+    CO_TRY(added,
+           co_await mirror::add(site, source, {dir.ino(), asked.path, wanted.source().dir(), options_of(asked)}));
+    co_return co_await warn_if_more_open(site, source, added.record);
   }));
-  print_settings(asked, wanted);
-  if (wanted.failback() != 0 && wanted.failback() == wanted.committed().snapshot().id())
+  print_settings(asked, added.record);
+  if (added.is_new && has_commit(added.record))
     fmt::print(
         "it continues from the common snapshot of {}; later changes here will be kept in a snapshot diverged-TIME\n",
-        moment_text(wanted.committed().at()));
+        moment_text(added.record.committed().at()));
+  if (!added.diverged.empty())
+    fmt::print("there is no common snapshot, so everything is copied. What it has now is kept in the snapshot {}\n",
+               added.diverged);
   fmt::print("{}\n", start_service()
                          ? "the service chordfs-mirror is started: see chordfs mirror status"
                          : "nothing is copied unless this user runs chordfs mirror run, or chordfs mirror sync");
@@ -141,8 +158,9 @@ awaitable<Result<void>> mirror_add(mirror::Site& site, const MirrorAsked& asked)
 }
 
 awaitable<Result<void>> mirror_set(mirror::Site& site, const MirrorAsked& asked) {
-  CO_TRY(const auto changed, co_await mirror::change_mirror(site.client, asked.dir, [&](wire::Mirror& mirror) {
-           apply_options(asked, mirror);
+  CO_TRY(const auto changed,
+         co_await mirror::change_mirror(site.client, asked.dir, mirror::Command::set, [&](wire::Mirror& mirror) {
+           options_of(asked).apply_to(mirror);
            return Result<void>();
          }));
   print_settings(asked, changed);
@@ -155,10 +173,8 @@ awaitable<Result<void>> mirror_sync(mirror::Site& site, const MirrorAsked& asked
   mirror::Worker worker(site, asked.dir, in_foreground(kNoTimeout, false));
   std::uint64_t requests = 0;
   const auto done = co_await worker.run([&] {
-    return with_primary(site.client.runtime(), record, [&](RingClient& source) -> awaitable<Result<void>> {
-      if (asked.restart) CO_TRY_VOID(co_await worker.abandon_round());
-      if (asked.full) CO_TRY_VOID(co_await worker.forget_source_snapshot());
-      const auto synced = co_await worker.sync(source);
+    return site.primaries.connect(record, [&](RingClient& source) -> awaitable<Result<void>> {
+      const auto synced = co_await worker.sync(source, {.restart = asked.restart, .full = asked.full});
       requests = source.counters().calls;
       co_return synced;
     });
@@ -183,7 +199,7 @@ awaitable<Result<void>> mirror_resume(mirror::Site& site, const MirrorAsked& ask
 }
 
 awaitable<Result<void>> mirror_verify(mirror::Site& site, const MirrorAsked& asked) {
-  CO_TRY(const auto record, co_await mirror::read_mirror(site.client, asked.dir));
+  CO_TRY(const auto record, co_await mirror::read_mirror(site.client, asked.dir, mirror::Command::verify));
   mirror::Transfer transfer(site.client.runtime(), asked.rate != MirrorAsked::kNotGiven ? asked.rate : record.rate());
   boost::json::array differences;
   std::uint64_t count = 0;
@@ -193,7 +209,7 @@ awaitable<Result<void>> mirror_verify(mirror::Site& site, const MirrorAsked& ask
       differences.push_back(boost::json::object{{"path", utf8(path)}, {"what", what}});
   };
   wire::Snapshot compared;
-  CO_TRY_VOID(co_await with_primary(site.client.runtime(), record, [&](RingClient& source) -> awaitable<Result<void>> {
+  CO_TRY_VOID(co_await site.primaries.connect(record, [&](RingClient& source) -> awaitable<Result<void>> {
     CO_TRY(compared, co_await mirror::verify(site.client, source, asked.dir, transfer, report));
     co_return Result<void>();
   }));
@@ -210,71 +226,68 @@ awaitable<Result<void>> mirror_verify(mirror::Site& site, const MirrorAsked& ask
 }
 
 awaitable<Result<void>> mirror_demote(mirror::Site& site, const MirrorAsked& asked) {
-  CO_TRY_VOID(co_await mirror::demote(site, asked.dir, asked.path));
+  const auto on_waiting = [](const mirror::Undrained& mounts) {
+    show_status("waiting for " + mirror::names_text(mounts.busy));
+  };
+  CO_TRY(const auto unflushed, co_await mirror::demote(site, asked.dir, asked.path, force_of(asked), on_waiting));
+  show_status("");
   fmt::print("{} is demoted and read-only\n", printable(asked.path));
+  if (!unflushed.empty())
+    fmt::print("these mounts have not written back, and may still change it: {}\n", mirror::names_text(unflushed));
   co_return Result<void>();
 }
 
 awaitable<Result<void>> mirror_promote(mirror::Site& site, const MirrorAsked& asked) {
-  CO_TRY(const auto settings, co_await read_settings(site.client));
-  if (const auto* own = find_mirror(settings, asked.dir); own != nullptr && own->state() != wire::Mirror::SECONDARY)
-    co_return co_await promote_in_place(site, asked, *own);
-  CO_TRY(const auto record, co_await mirror::read_mirror(site.client, asked.dir));
+  const auto before = co_await mirror::read_mirror(site.client, asked.dir);
   mirror::Worker worker(site, asked.dir, in_foreground(kWorkerStopsWithin, true));
-  const auto done = co_await (asked.force ? mirror::promote(site, worker, asked.dir, nullptr)
-                                          : with_primary(site.client.runtime(), record, [&](RingClient& source) {
-                                              return mirror::promote(site, worker, asked.dir, &source);
-                                            }));
+  const auto ended = co_await mirror::promote(site, worker, asked.dir, force_of(asked));
   print_diverged(asked, worker);
-  if (!done && !asked.force && has_commit(record))
-    co_return Error{done.code(), fmt::format("{}. If the primary is lost, --force promotes the state of {}",
-                                             done.error().context, moment_text(record.committed().at()))};
-  CO_TRY_VOID(done);
-  if (asked.force)
+  if (!ended && !asked.force && before && has_commit(*before))
+    co_return Error{ended.code(), fmt::format("{}. If the primary is lost, --force promotes the state of {}",
+                                              ended.error().context, moment_text(before->committed().at()))};
+  CO_TRY_VOID(ended);
+  const auto& record = ended->record;
+  if (!ended->was_secondary)
+    fmt::print("{} is writable again\n", printable(asked.path));
+  else if (asked.force)
     fmt::print(
         "{} is now a primary, with the state of {}\n"
         "the former primary ({}) was not stopped: keep programs away from it, and demote it when it is back\n",
-        printable(asked.path), moment_text(worker.record().committed().at()), printable(record.source().via()));
+        printable(asked.path), moment_text(record.committed().at()), printable(record.source().via()));
+  else if (!ended->unflushed.empty())
+    fmt::print("{} is now the primary. It lacks what these mounts of the demoted one had not written back: {}\n",
+               printable(asked.path), mirror::names_text(ended->unflushed));
   else
     fmt::print("{} is now the primary, with the final state of the demoted one\n", printable(asked.path));
+  print_doubts(*ended);
   co_return Result<void>();
 }
 
 awaitable<Result<void>> mirror_rm(mirror::Site& site, const MirrorAsked& asked) {
-  CO_TRY(const auto settings, co_await read_settings(site.client));
-  const auto* known = find_mirror(settings, asked.dir);
-  const bool was_interrupted = known != nullptr && known->state() == wire::Mirror::PROMOTING && known->has_source();
   mirror::Worker worker(site, asked.dir, in_foreground(kWorkerStopsWithin, true));
-  CO_TRY_VOID(co_await (was_interrupted ? mirror::make_writable(site, asked.dir)
-                                        : mirror::remove(site, worker, asked.dir, !asked.force)));
-  const auto& record = was_interrupted ? *known : worker.record();
+  const auto ended = co_await mirror::remove(site, worker, asked.dir, force_of(asked));
   print_diverged(asked, worker);
+  CO_TRY_VOID(ended);
+  const auto& record = ended->record;
   fmt::print("{} is an ordinary directory now, with {}\n", printable(asked.path),
-             !has_commit(record) ? "an INCOMPLETE copy"
+             !record.has_source()  ? "what it had"
+             : !has_commit(record) ? "an INCOMPLETE copy"
              : asked.force || record.dirty()
                  ? "what it had; the last commit is the snapshot " + printable(record.base().name())
                  : "the state of " + moment_text(record.committed().at()));
-  const auto released = co_await with_primary(
-      site.client.runtime(), record, [&](RingClient& source) { return mirror::release_holds(source, record); });
-  if (released) co_return released;
-  co_return Error{released.code(),
-                  "the primary still holds snapshots for it, until chordfs mirror release is run there: " +
-                      released.error().context};
+  print_doubts(*ended);
+  if (ended->holds) co_return Result<void>();
+  co_return Error{ended->holds.code(),
+                  "the primary still holds snapshots and a key for it, until chordfs mirror release and chordfs revoke "
+                  "are run there: " +
+                      ended->holds.error().context};
 }
 
 awaitable<Result<void>> mirror_release(mirror::Site& site, const MirrorAsked& asked) {
-  CO_TRY(const auto settings, co_await read_settings(site.client));
-  for (const auto& hold : settings.holds()) {
-    if (hold.snapshot().dir() != asked.dir || hold.snapshot().name() != asked.argument) continue;
-    CO_TRY_VOID(co_await remove_snapshot(site.client, hold.snapshot(), wire::ChangeSnapshots::Holder()));
-    CO_TRY_VOID(co_await remove_snapshot(site.client, hold.snapshot()));
-    CO_TRY_VOID(co_await wait_until_unmarked(site.client, asked.dir));
-    fmt::print("removed the snapshot {} of {}; a ring that needed it has to copy everything again\n",
-               printable(asked.argument), printable(asked.path));
-    co_return Result<void>();
-  }
-  co_return Error{Errc::not_found,
-                  fmt::format("it holds no snapshot {}: see chordfs mirror status", printable(asked.argument))};
+  CO_TRY_VOID(co_await mirror::release(site.client, asked.dir, asked.argument));
+  fmt::print("removed the snapshot {} of {}; a ring that needed it has to copy everything again\n",
+             printable(asked.argument), printable(asked.path));
+  co_return Result<void>();
 }
 
 }  // namespace chordfs::cli

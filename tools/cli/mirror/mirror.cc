@@ -9,12 +9,12 @@
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/settings.h"
 #include "tools/cli/frame/session.h"
-#include "tools/cli/frame/tree.h"
 #include "tools/cli/frame/where.h"
 #include "tools/cli/mirror/actions.h"
 #include "tools/cli/mirror/sites.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 
@@ -33,7 +33,7 @@ constexpr std::array kMirrorActions{
     MirrorAction{"pause", "DIR", 1, 1, mirror_pause},
     MirrorAction{"resume", "DIR", 1, 1, mirror_resume},
     MirrorAction{"verify", "DIR [--rate] [--json]", 1, 1, mirror_verify},
-    MirrorAction{"demote", "DIR", 1, 1, mirror_demote},
+    MirrorAction{"demote", "DIR [--force]", 1, 1, mirror_demote},
     MirrorAction{"promote", "DIR [--force]", 1, 1, mirror_promote},
     MirrorAction{"rm", "DIR [--force]", 1, 1, mirror_rm},
     MirrorAction{"release", "DIR SNAPSHOT", 2, 2, mirror_release},
@@ -109,10 +109,11 @@ void add_mirror(Program& program) {
        .example = "chordfs mirror add /projects --from 10.0.0.7:6000 TOKEN --every 5min",
        .json =
            "of status, one object: mirrors[dir, state, and for a secondary: from, source, every_seconds, keep, rate,\n"
-           "snapshot, recovery_point (seconds since 1970), lag_seconds, late (bool), worker, names, bytes, error],\n"
+           "snapshot, recovery_point (seconds since 1970), lag_seconds, late (bool), worker, names, bytes, error,\n"
+           "differences, recovered (bool), kept[]; for a demoted one: unflushed[]],\n"
            "holds[dir, snapshot, failback (bool), late (bool)];\n"
            "of verify: snapshot, names, count, differences[path, what] (the first 10,000).\n"
-           "status also exits with 1 if a mirror is late, has failed, or has no complete copy"},
+           "status also exits with 1 if a mirror is late, has failed, differs, was recovered, or has no complete copy"},
       [asked](const Shared& shared) { return run_mirror(*asked, shared); });
   sub.option(
          "WORDS", asked->words,
@@ -131,13 +132,15 @@ void add_mirror(Program& program) {
                    ? "it must be from 1 s to ten years"
                    : "";
       });
-  sub.option("--keep", asked->keep, "How many committed snapshots to keep (default: 48)").between(1, 1000);
+  sub.option("--keep", asked->keep,
+             "For how many commits, and for how many intervals, a snapshot is kept (default: 48)")
+      .between(1, 1000);
   sub.option("--rate", asked->rate, "Read at most so many bytes a second from the primary: 500K, 20M; 0 is no limit")
       .value_name("RATE")
       .in_bytes();
   sub.flag("--force", asked->force,
-           "With promote: do without the primary, and lose what came after the last commit. With rm: do not undo an "
-           "unfinished round");
+           "With promote: do without the primary, and lose what came after the last commit. With demote: do without "
+           "mounts that do not write back. With rm: do not undo an unfinished round");
   sub.flag("--full", asked->full, "With sync: copy everything again");
   sub.flag("--restart", asked->restart, "With sync: undo an unfinished round, and begin with a new snapshot");
 }

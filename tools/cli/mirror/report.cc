@@ -7,6 +7,7 @@
 
 #include "proto/base/text/utf8.h"
 #include "proto/snapshots/ring_time.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/mirrors.h"
 #include "tools/cli/mirror/sites.h"
 #include "tools/cli/output/text.h"
@@ -28,11 +29,39 @@ std::string_view state_of(const wire::Mirror& mirror, bool is_working) {
   return !mirror.error().empty() ? "failed" : mirror.dirty() ? "interrupted" : "idle";
 }
 
-void add_secondary(MirrorReport& report, const std::string& path, const wire::Mirror& mirror, bool is_working) {
+/// This is what the record alone does not tell.
+struct SecondaryFacts {
+  bool is_working = false, is_recovered = false;
+  std::vector<std::string> kept = {};
+};
+
+awaitable<Result<SecondaryFacts>> facts_of(RingClient& client, const wire::Mirror& mirror) {
+  SecondaryFacts facts;
+  CO_TRY(facts.is_working, co_await mirror::is_session_alive(client, mirror.worker()));
+  CO_TRY(const auto epoch, co_await recovery_epoch(client));
+  facts.is_recovered = mirror.is_recovered() || epoch_of_cut(mirror.base().cut()) < epoch;
+  for (const auto& one : mirror.kept()) {
+    CO_TRY(const bool exists, co_await mirror::still_exists(client, one));
+    if (exists) facts.kept.push_back(one.name());
+  }
+  co_return facts;
+}
+
+boost::json::array json_of(const std::vector<std::string>& names) {
+  boost::json::array list;
+  for (const auto& name : names) list.emplace_back(utf8(name));
+  return list;
+}
+
+void add_secondary(MirrorReport& report, const std::string& path, const wire::Mirror& mirror,
+                   const SecondaryFacts& facts) {
+  const bool is_working = facts.is_working;
+  const auto differences = mirror.verdict().differences();
   const auto lag = lag_of(mirror, report.now);
   const bool is_late = lag > lag_allowed(mirror), has_copy = has_commit(mirror);
   const auto or_null = [](bool has, boost::json::value value) { return has ? std::move(value) : boost::json::value(); };
-  report.is_well = report.is_well && has_copy && !is_late && mirror.error().empty();
+  report.is_well =
+      report.is_well && has_copy && !is_late && mirror.error().empty() && differences == 0 && !facts.is_recovered;
   report.mirrors.push_back(
       boost::json::object{{"dir", utf8(path)},
                           {"state", state_of(mirror, is_working)},
@@ -48,7 +77,10 @@ void add_secondary(MirrorReport& report, const std::string& path, const wire::Mi
                           {"worker", or_null(is_working, boost::json::value(utf8(mirror.worker_name())))},
                           {"names", mirror.progress().inodes()},
                           {"bytes", mirror.progress().bytes()},
-                          {"error", or_null(!mirror.error().empty(), boost::json::value(utf8(mirror.error())))}});
+                          {"error", or_null(!mirror.error().empty(), boost::json::value(utf8(mirror.error())))},
+                          {"differences", differences},
+                          {"recovered", facts.is_recovered},
+                          {"kept", json_of(facts.kept)}});
   auto& text = report.text;
   text += fmt::format("{}: {}{}, mirrors {} of {} every {}\n", printable(path), is_late ? "LATE, " : "",
                       state_of(mirror, is_working), printable(mirror.source().path()), printable(mirror.source().via()),
@@ -56,6 +88,14 @@ void add_secondary(MirrorReport& report, const std::string& path, const wire::Mi
   text += has_copy ? fmt::format("  recovery point: {} ({} ago)\n", moment_text(mirror.committed().at()),
                                  human(Duration(lag)))
                    : "  the first copy is not complete\n";
+  if (differences > 0)
+    text += fmt::format("  DIFFERS from the primary in {} place{}: repair it with chordfs mirror sync --full\n",
+                        differences, differences == 1 ? "" : "s");
+  if (facts.is_recovered)
+    text += "  this ring was recovered, so the copy may lack files until a round has copied everything\n";
+  for (const auto& name : facts.kept)
+    text += fmt::format("  keeps {}, which may have files that the primary has lost, until chordfs snapshot rm\n",
+                        printable(name));
   if (is_working)
     text += fmt::format("  this round: {} so far, on {}\n", progress_text(mirror.progress()),
                         printable(mirror.worker_name()));
@@ -67,15 +107,17 @@ void add_secondary(MirrorReport& report, const std::string& path, const wire::Mi
     text += "  no worker is running: start the service chordfs-mirror, or run chordfs mirror sync\n";
 }
 
-void add_read_only(MirrorReport& report, const std::string& path, const wire::Mirror& mirror) {
-  const bool is_demoted = mirror.state() == wire::Mirror::DEMOTED;
-  const std::string_view state = is_demoted                                 ? "demoted"
-                                 : mirror.state() == wire::Mirror::DEMOTING ? "demoting"
-                                                                            : "promoting";
+void add_read_only(MirrorReport& report, const std::string& path, const wire::Mirror& mirror, mirror::State role) {
+  const bool is_demoted = role == mirror::State::demoted;
+  const auto state = mirror::kStateNames.at(std::to_underlying(role));
   report.is_well = report.is_well && is_demoted;
-  report.mirrors.push_back(boost::json::object{{"dir", utf8(path)}, {"state", state}});
+  const std::vector<std::string> unflushed(mirror.unflushed().begin(), mirror.unflushed().end());
+  report.mirrors.push_back(
+      boost::json::object{{"dir", utf8(path)}, {"state", state}, {"unflushed", json_of(unflushed)}});
   report.text += fmt::format("{}: {}, {}\n", printable(path), state,
                              is_demoted ? "read-only" : "unfinished: repeat the command if it was interrupted");
+  if (is_demoted && !unflushed.empty())
+    report.text += fmt::format("  these mounts had not written back: {}\n", mirror::names_text(unflushed));
 }
 
 void add_hold(MirrorReport& report, const std::string& path, const wire::Hold& hold, std::chrono::seconds late) {
@@ -106,11 +148,12 @@ awaitable<Result<int>> show_mirrors(RingClient& client, Ino dir, bool as_json) {
   for (const auto& mirror : settings.mirrors()) {
     if (dir != 0 && dir != mirror.dir()) continue;
     const auto path = (co_await known_path(client, mirror.dir())).value_or(mirror.path());
-    CO_TRY(const bool is_working, co_await mirror::is_session_alive(client, mirror.worker()));
-    if (mirror.state() == wire::Mirror::SECONDARY)
-      add_secondary(report, path, mirror, is_working);
-    else
-      add_read_only(report, path, mirror);
+    if (mirror.state() != wire::Mirror::SECONDARY) {
+      add_read_only(report, path, mirror, mirror::state_of(settings, mirror.dir()));
+      continue;
+    }
+    CO_TRY(const auto facts, co_await facts_of(client, mirror));
+    add_secondary(report, path, mirror, facts);
   }
   for (const auto& hold : settings.holds()) {
     const auto held = hold.snapshot().dir();

@@ -17,15 +17,6 @@ namespace chordfs::cli {
 namespace {
 constexpr Duration kDueLookEvery = 1s, kRetryFirst = 2s, kRetryMax = 1min, kRingTimeEvery = 1min;
 
-/// Intervals are aligned to the clock, so that mirrors which are due together share one cut at the primary.
-bool is_due(const wire::Mirror& mirror, std::int64_t now) {
-  if (mirror.state() != wire::Mirror::SECONDARY || mirror.paused()) return false;
-  const auto every = Duration(std::chrono::seconds(std::max<std::uint64_t>(mirror.every_seconds(), 1))).count();
-  const bool is_new = mirror.committed().at() < mirror.added() && mirror.added() <= now;
-  const bool is_unfinished = mirror.dirty() || !mirror.error().empty() || is_new;
-  return is_unfinished || now / every != mirror.committed().at() / every;
-}
-
 class MirrorService {
  public:
   MirrorService(RingClient& client, Shared shared) : client_(client), shared_(std::move(shared)) {}
@@ -36,14 +27,18 @@ class MirrorService {
       if (std::exchange(was_reachable, settings.has_value()) && !settings)
         spdlog::warn("cannot read the mirrors of this ring: {}", settings.error().context);
       if (!settings) continue;
+      // A service that starts shows at once that it can do its work, and not only when a standby is needed.
+      if (!std::exchange(has_started_, true))
+        for (const auto& mirror : settings->mirrors()) states_[mirror.dir()].is_first = true;
       // A round that ends during the next wait would seem due by these settings.
       std::vector<wire::Mirror> idle;
       for (const auto& mirror : settings->mirrors())
         if (runtime_.now() >= states_[mirror.dir()].not_before) idle.push_back(mirror);
       if (!co_await update_time(idle)) continue;
       for (const auto& mirror : idle) {
-        if (!is_due(mirror, ring_now())) continue;
+        if (!is_due(mirror)) continue;
         auto& state = states_[mirror.dir()];
+        state.is_first = false;
         state.not_before = Time::max();
         rounds_.spawn("round of a mirror", round(mirror, state));
       }
@@ -59,15 +54,19 @@ class MirrorService {
     Time not_before = Time::min();
     Duration backoff{};
     std::string last_error;
+    bool is_first = false;
   };
 
   std::int64_t ring_now() const { return (runtime_.now().time_since_epoch() + ring_offset_).count(); }
 
+  bool is_due(const wire::Mirror& mirror) {
+    return mirror::is_due(mirror, ring_now()) ||
+           (states_[mirror.dir()].is_first && mirror.state() == wire::Mirror::SECONDARY && !mirror.paused());
+  }
+
   /// Asks the ring before each round, because its time may have jumped.
   awaitable<Result<void>> update_time(const std::vector<wire::Mirror>& mirrors) {
-    const auto needs_time = [this](const auto& one) {
-      return runtime_.now() >= ask_time_at_ || is_due(one, ring_now());
-    };
+    const auto needs_time = [this](const auto& one) { return runtime_.now() >= ask_time_at_ || is_due(one); };
     if (std::ranges::none_of(mirrors, needs_time)) co_return Result<void>();
     CO_TRY(const auto now, co_await ring_time(client_));
     ring_offset_ = Duration(now.latest) - runtime_.now().time_since_epoch();
@@ -83,7 +82,7 @@ class MirrorService {
     co_return co_await with_site(client_, shared_, [&](mirror::Site& site) -> awaitable<Result<void>> {
       mirror::Worker worker(site, mirror.dir(), {});
       CO_TRY_VOID(co_await worker.run(
-          [&] { return with_primary(runtime_, mirror, std::bind_front(&mirror::Worker::sync, &worker)); }));
+          [&] { return site.primaries.connect(mirror, [&](RingClient& source) { return worker.sync(source); }); }));
       spdlog::info("{}: committed {}: {}", printable(mirror.path()), worker.record().base().name(),
                    progress_text(worker.record().progress()));
       co_return Result<void>();
@@ -104,6 +103,7 @@ class MirrorService {
   Runtime& runtime_ = client_.runtime();
   const Shared shared_;
   std::map<Ino, State> states_;
+  bool has_started_ = false;
   Duration ring_offset_{};  ///< The ring's time is so far ahead of the monotonic clock.
   Time ask_time_at_ = Time::min();
   TaskGroup rounds_{runtime_};
@@ -115,7 +115,7 @@ awaitable<Result<int>> serve_mirrors(RingClient& client, Shared shared) {
   spdlog::set_level(spdlog::level::info);
   spdlog::info("serving the mirrors of ring {}", client.ring().brief());
   MirrorService service(client, std::move(shared));
-  CO_TRY_VOID(co_await with_cleanup(client.runtime(), service.run(), service.stop()));
+  CO_TRY_VOID(co_await mirror::with_cleanup(client.runtime(), service.run(), service.stop()));
   co_return kDone;
 }
 

@@ -14,13 +14,9 @@ namespace chordfs::cli {
 std::filesystem::path mirror_keys(Ino source_dir);
 Result<void> check_mirror_key(const wire::Mirror& mirror);
 
-/// Runs `cleanup` to its end after the work, also if the caller is cancelled.
-awaitable<Result<void>> with_cleanup(Runtime& runtime, awaitable<Result<void>> work, awaitable<void> cleanup);
 /// Runs the work in a session of its own with the ring of `client`.
 awaitable<Result<void>> with_site(RingClient& client, const Shared& shared,
                                   std::function<awaitable<Result<void>>(mirror::Site&)> work);
-awaitable<Result<void>> with_primary(Runtime& runtime, wire::Mirror mirror,
-                                     std::function<awaitable<Result<void>>(RingClient&)> work);
 
 /// This is `chordfs mirror run`. It ends only by a signal.
 awaitable<Result<int>> serve_mirrors(RingClient& client, Shared shared);
