@@ -14,7 +14,6 @@
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
-#include "proto/wire/epochs.h"
 #include "proto/wire/replica_role.h"
 #include "proto/wire/times.h"
 #include "proto/wire/work.h"
@@ -233,8 +232,7 @@ Result<Reply> Arcs::take_over(const wire::TakeOver& request) {
   if (log.last() != request.last() || log.last_term() != request.last_term())
     return Error{Errc::stale,
                  fmt::format("arc {}: its log changed during recovery; run chordfs recover again", arc->number)};
-  // Commands before version 0.5 do not begin a new epoch.
-  if (!arc->raft->take_over(std::max(request.term(), term_after_recovery(arc->raft->term()))))
+  if (!arc->raft->take_over(request.term()))
     return Error{Errc::busy,
                  fmt::format("arc {} cannot be recovered on this node: it has a leader, or this replica is incomplete",
                              arc->number)};

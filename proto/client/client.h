@@ -52,10 +52,6 @@ struct Location {
   std::vector<Hop> hops;
 };
 
-/// `chordfs recover` raises an arc's term by at least so much. The lost nodes may have had later terms than the
-/// survivors know, and mounts see from the jump that the arc may have gone back.
-inline constexpr std::uint64_t kTermsSkipped = 4096;
-
 /// An arc has lost log entries that this client may have seen or written: a relaxed one in a power cut, or any one in
 /// `chordfs recover`.
 struct Rollback {

@@ -6,6 +6,7 @@
 
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/steps.h"
 

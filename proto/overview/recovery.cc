@@ -133,7 +133,7 @@ Recovery plan_recovery(const ArcMap& arcs, const std::vector<wire::Status>& stat
       if (!here.contains(voter.node())) recovery.given_up.insert(voter.node());
     Recovery::Step step{.at = arc.at, .order = {}};
     step.order.set_arc(number);
-    step.order.set_term(term_after_recovery(arc.term));
+    step.order.set_term(arc.term + kTermsSkipped);
     step.order.set_last(arc.best->last());
     step.order.set_last_term(arc.best->last_term());
     recovery.steps.push_back(std::move(step));

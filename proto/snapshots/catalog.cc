@@ -100,12 +100,10 @@ awaitable<Result<std::uint64_t>> recovery_epoch(Client& client) {
   wire::Query query;
   query.mutable_find_leader();
   const auto leaders = co_await ask_all_leaders(client, std::move(query));
-  const auto tells = [](const wire::QueryAnswer& leader) { return !leader.epochs().empty(); };
-  if (leaders && std::ranges::all_of(*leaders, tells)) co_return sum_of_epochs(*leaders);
-  // Nodes before version 0.5 answer only other nodes, and know no epochs. The last cut shows what is known.
+  // Nodes before version 0.5 answer only other nodes, and drop epochs. The last cut shows what was known before.
   if (leaders.code() != Errc::not_permitted && leaders.code() != Errc::bad_message) CO_TRY_VOID(leaders);
   CO_TRY(const auto settings, co_await read_settings(client));
-  co_return epoch_of_cut(settings.last_cut());
+  co_return std::max(leaders ? sum_of_epochs(*leaders) : 0, epoch_of_cut(settings.last_cut()));
 }
 
 awaitable<Result<std::vector<wire::Snapshot>>> list_snapshots(Client& client, std::uint64_t dir) {

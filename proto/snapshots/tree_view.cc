@@ -4,6 +4,7 @@
 #include <ranges>
 
 #include "proto/base/at_once.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/posix/names.h"
 
@@ -71,22 +72,26 @@ awaitable<Result<wire::QueryAnswer>> TreeView::page(std::uint64_t dir, std::uint
   co_return empty;
 }
 
-awaitable<Result<void>> TreeView::add(wire::QueryAnswer page, const std::set<std::uint64_t>* only, Entries& entries) {
+awaitable<Result<void>> TreeView::add(wire::QueryAnswer page, const std::set<std::uint64_t>* only, Page& found) {
+  const auto take = [&](const wire::DirEntry& entry, wire::Attr attr) -> Result<void> {
+    if (attr.nlink() > 0)
+      found.entries[entry.name()] = std::move(attr);
+    else if (cut_ == 0 || epoch_of_cut(cut_) > 0)
+      found.lost[entry.name()] = entry.ino();
+    else
+      return {Errc::bad_handle, "the snapshot was removed, or lacks an inode"};
+    return {};
+  };
   std::vector<const wire::DirEntry*> elsewhere;
   for (auto& entry : *page.mutable_entries()) {
     if (only != nullptr && !only->contains(entry.cookie() - kCookieFirst)) continue;
-    if (entry.has_attr())
-      entries[entry.name()] = std::move(*entry.mutable_attr());
-    else
-      elsewhere.push_back(&entry);
+    if (!entry.has_attr()) elsewhere.push_back(&entry);
+    if (entry.has_attr()) CO_TRY_VOID(take(entry, std::move(*entry.mutable_attr())));
   }
   co_return co_await at_once(client_.runtime(), elsewhere.size(), kInodesReadAtOnce,
                              [&](std::size_t i) -> awaitable<Result<void>> {
-                               CO_TRY(const auto found, co_await inode(elsewhere[i]->ino()));
-                               if (!found && cut_ != 0)
-                                 co_return Error{Errc::bad_handle, "the snapshot was removed, or lacks an inode"};
-                               if (found) entries[elsewhere[i]->name()] = found->inode().attr();
-                               co_return Result<void>();
+                               CO_TRY(const auto answer, co_await inode(elsewhere[i]->ino()));
+                               co_return take(*elsewhere[i], answer ? answer->inode().attr() : wire::Attr());
                              });
 }
 
@@ -97,7 +102,7 @@ awaitable<Result<TreeView::Page>> TreeView::list_after(std::uint64_t dir, std::u
       std::max<std::uint64_t>(listed.go_on_after(), listed.entries().empty() ? 0 : listed.entries().rbegin()->cookie());
   Page found;
   if (!listed.end() && next > cookie) found.next = next;
-  CO_TRY_VOID(co_await add(std::move(listed), only, found.entries));
+  CO_TRY_VOID(co_await add(std::move(listed), only, found));
   co_return found;
 }
 
@@ -125,15 +130,15 @@ awaitable<Result<TreeView::Entries>> TreeView::find(std::uint64_t dir, const std
                                                           : directory->inode().entries();
     if (hashes.size() * kEntriesPerQuestion > count) co_return co_await list(dir, &hashes);
   }
-  Entries entries;
+  Page found;
   auto next = hashes.begin();
   CO_TRY_VOID(co_await at_once(client_.runtime(), hashes.size(), kInodesReadAtOnce,
                                [&](std::size_t) -> awaitable<Result<void>> {
                                  const std::set one{*next++};
                                  CO_TRY(auto listed, co_await page(dir, cookie_of(*one.begin()) - 1, 1));
-                                 co_return co_await add(std::move(listed), &one, entries);
+                                 co_return co_await add(std::move(listed), &one, found);
                                }));
-  co_return entries;
+  co_return std::move(found.entries);
 }
 
 awaitable<Result<std::string>> TreeView::name_in(wire::NamePlace place, std::uint64_t ino) {
@@ -211,6 +216,16 @@ awaitable<Result<std::optional<std::string>>> TreeView::path_of(std::uint64_t di
     }
   }
   co_return path;
+}
+
+awaitable<Result<bool>> TreeView::knows_name(const wire::Attr& attr, std::uint64_t dir, const std::string& name) {
+  const auto hash = name_hash(name);
+  // An inode from before level 6 knows no name yet, which the index notices by itself.
+  if (!attr.has_name_hash() || (attr.parent() == dir && attr.name_hash() == hash)) co_return true;
+  if (is_directory(attr) || attr.nlink() == 1) co_return false;
+  CO_TRY(const auto found, co_await inode(attr.ino(), true));
+  co_return found&& std::ranges::any_of(
+      found->names(), [&](const wire::NamePlace& place) { return place.dir() == dir && place.hash() == hash; });
 }
 
 awaitable<Result<std::vector<TreeView::Name>>> TreeView::names_of(std::uint64_t ino, std::size_t most) {

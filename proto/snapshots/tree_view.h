@@ -42,6 +42,8 @@ class TreeView {
   struct Page {
     Entries entries;
     std::optional<std::uint64_t> next;  ///< It has all entries up to this cookie, or without one, to the end.
+    /// These names have no inode: a program has just removed them, or `chordfs recover` has left them so.
+    std::map<std::string, std::uint64_t> lost = {};
   };
   awaitable<Result<Page>> list_after(std::uint64_t dir, std::uint64_t cookie, std::uint32_t entries_max,
                                      const std::set<std::uint64_t>* only = nullptr);
@@ -57,6 +59,8 @@ class TreeView {
   void trim_paths(std::size_t most);
   /// Returns the inode's names below the top.
   awaitable<Result<std::vector<Name>>> names_of(std::uint64_t ino, std::size_t most = SIZE_MAX);
+  /// Returns false if the inode of an entry has other names than this one, which the index of changes would then miss.
+  awaitable<Result<bool>> knows_name(const wire::Attr& attr, std::uint64_t dir, const std::string& name);
   /// Returns nothing if there is no such inode.
   awaitable<Result<std::optional<wire::QueryAnswer>>> ask_about(std::uint64_t ino, wire::Query query);
   /// An inode that a snapshot has listed can be missing only because the snapshot was removed: that is bad_handle.
@@ -68,7 +72,7 @@ class TreeView {
   awaitable<Result<std::optional<wire::QueryAnswer>>> inode(std::uint64_t ino, bool with_names = false);
   awaitable<Result<wire::QueryAnswer>> page(std::uint64_t dir, std::uint64_t after, std::uint32_t entries_max);
   /// Without `only`, all entries are wanted.
-  awaitable<Result<void>> add(wire::QueryAnswer page, const std::set<std::uint64_t>* only, Entries& entries);
+  awaitable<Result<void>> add(wire::QueryAnswer page, const std::set<std::uint64_t>* only, Page& found);
   awaitable<Result<Entries>> list(std::uint64_t dir, const std::set<std::uint64_t>* only);
   /// Returns the inode's name with this hash in the directory, or the empty string.
   awaitable<Result<std::string>> name_in(wire::NamePlace place, std::uint64_t ino);

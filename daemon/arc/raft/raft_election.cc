@@ -4,6 +4,7 @@
 
 #include "daemon/arc/raft/raft.h"
 #include "proto/state/defects.h"
+#include "proto/wire/epochs.h"
 
 namespace chordfs {
 
@@ -31,8 +32,8 @@ bool Raft::take_over(std::uint64_t term) {
   become_follower(term, std::nullopt);
   // As the only voter this replica elects itself at the next tick. It tells the other replicas that they are removed,
   // and new ones are made.
-  return append(
-      {.term = term, .kind = EntryKind::view, .payload = to_wire(ArcView{.voters = {self_}}).SerializeAsString()});
+  const ArcView alone{.voters = {self_}, .epoch = epoch_after_recovery(view().epoch, term)};
+  return append({.term = term, .kind = EntryKind::view, .payload = to_wire(alone).SerializeAsString()});
 }
 
 /// How many voters may campaign before `one`: those before it clockwise, except a leader reported dead.

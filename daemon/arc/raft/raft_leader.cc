@@ -260,6 +260,7 @@ bool Raft::propose_view(ArcView next) {
   const bool takes_back = view().joint() && next.voters == view().old_voters && !next.joint();
   if (!view_committed() && !takes_back && !planted(Defect::append_before_joint_commits)) return false;
   const Generation fresh{hard_.term, log_.last() + 1};
+  next.epoch = view().epoch;
   for (auto* set : {&next.voters, &next.old_voters, &next.learners})
     for (auto& member : *set)
       if (member.generation == Generation())

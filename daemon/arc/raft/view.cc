@@ -119,6 +119,7 @@ wire::View to_wire(const ArcView& view) {
   for (const auto& one : view.voters) *to.add_voters() = to_wire(one);
   for (const auto& one : view.old_voters) *to.add_old_voters() = to_wire(one);
   for (const auto& one : view.learners) *to.add_learners() = to_wire(one);
+  to.set_epoch(view.epoch);
   return to;
 }
 
@@ -138,6 +139,7 @@ std::optional<ArcView> view_from(const wire::View& from) {
     return true;
   };
   ArcView view;
+  view.epoch = from.epoch();
   if (!read(from.voters(), view.voters) || !read(from.old_voters(), view.old_voters) ||
       !read(from.learners(), view.learners))
     return std::nullopt;

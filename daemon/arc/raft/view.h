@@ -35,6 +35,7 @@ const Replica* find_replica(const Replicas& replicas, const Uuid& node);
 /// A node stands in a view at most once as voter, once as old voter (then the same replica), or once as learner.
 struct ArcView {
   Replicas voters, old_voters, learners;
+  std::uint32_t epoch = 0;  ///< `chordfs recover` raises this, and later views inherit it (proto/wire/epochs.h).
 
   bool joint() const { return !old_voters.empty(); }
   const Replica* find(const Uuid& node) const;

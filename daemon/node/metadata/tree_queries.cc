@@ -8,7 +8,6 @@
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
 #include "proto/wire/block_id.h"
-#include "proto/wire/epochs.h"
 #include "proto/wire/settings.h"
 
 namespace chordfs {
@@ -212,8 +211,7 @@ wire::QueryAnswer TreeService::find_leader(ArcNumber asked) const {
   for (const auto& arc : arcs_.all()) {
     if (!arc->serves() && arc->number != asked) continue;
     answer.add_led(arc->number);
-    if (arc->raft)
-      answer.set_epochs(static_cast<int>(arc->number), static_cast<std::uint32_t>(epoch_of_term(arc->raft->term())));
+    if (arc->raft) answer.set_epochs(static_cast<int>(arc->number), arc->raft->view().epoch);
   }
   return answer;
 }
