@@ -263,11 +263,6 @@ awaitable<Result<Bytes>> Files::read(Handle handle, std::uint64_t offset, std::s
   }
 }
 
-/// The walk begins at the directory, because a question about the file would recall another mount's write delegation.
-awaitable<Result<void>> Files::check_writable(const InodeState& inode) {
-  return core_.ancestors.check_writable(inode.attr.nlink() > 0 ? inode.attr.parent() : 0);
-}
-
 bool Files::has_write_limits() const {
   return core_.client.has_quotas() || core_.ancestors.may_be_read_only();
 }
@@ -283,7 +278,7 @@ awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inod
   if (const auto& taken = inode->written.all();
       call != 0 && core_.memos.generation() > 0 && !taken.empty() && taken.back().head().call() == call)
     co_return Quotas::Charge();
-  CO_TRY_VOID(co_await check_writable(*inode));
+  CO_TRY_VOID(co_await core_.ancestors.check_writable(inode->attr));
   co_return co_await quotas_.charge_bytes(std::move(inode), offset, bytes);
 }
 
@@ -389,7 +384,7 @@ awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std
                                         CallNumber call) {
   const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(auto file, co_await usable(handle));
-  CO_TRY_VOID(co_await check_writable(*file->inode));
+  CO_TRY_VOID(co_await core_.ancestors.check_writable(file->inode->attr));
   co_return co_await holes_.allocate(file->inode, offset, length, how, call);
 }
 
@@ -406,7 +401,7 @@ awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_off
   const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(auto source, co_await usable(from));
   CO_TRY(auto target, co_await usable(to));
-  CO_TRY_VOID(co_await check_writable(*target->inode));
+  CO_TRY_VOID(co_await core_.ancestors.check_writable(target->inode->attr));
   CO_TRY_VOID(writes_.take_error(*target));
   CO_TRY_VOID(co_await coherence_.refresh(source->inode));
   CO_TRY_VOID(co_await usable(from));

@@ -69,7 +69,6 @@ class Files {
  private:
   /// Returns true if a quota or a read-only directory might refuse a write.
   bool has_write_limits() const;
-  awaitable<Result<void>> check_writable(const InodeState& inode);
   Result<std::shared_ptr<OpenFile>> find(Handle handle) const;
   awaitable<Result<void>> end_repeated_write(Handle handle, CallNumber call, Source source);
   awaitable<Result<Bytes>> read_unless_fenced(std::shared_ptr<OpenFile> file, std::uint64_t offset, std::size_t size,

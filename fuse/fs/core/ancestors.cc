@@ -25,13 +25,16 @@ awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::* wan
     if ((level & (level - 1)) == 0) mark = ino;
     const auto* cached = loops == 0 ? known_.find(ino) : nullptr;
     Known known = cached != nullptr ? *cached : Known{};
-    if (const auto now = client_.runtime().now();
-        cached == nullptr || now >= known.asked + kAncestorsKnownFor || known.generation != generation_) {
+    if (const auto now = client_.runtime().now(); cached == nullptr || !is_fresh(known.asked, known.generation)) {
       const auto generation = generation_;
       const auto attr = co_await metadata_.get_attr(ino);
       if (!attr && attr.code() != Errc::bad_handle) co_return attr.error();
-      known = attr && attr->nlink() > 0 ? Known{ino != kRootIno ? attr->parent() : 0, attr->has_quota(),
-                                                attr->read_only(), attr->has_snapshots(), now}
+      known = attr && attr->nlink() > 0 ? Known{ino != kRootIno ? attr->parent() : 0,
+                                                attr->has_quota(),
+                                                attr->read_only(),
+                                                attr->has_snapshots(),
+                                                attr->type() != wire::FILE_DIRECTORY && attr->nlink() > 1,
+                                                now}
                                         : Known{.asked = now};
       known.generation = generation;
       known_.put(ino, known);
@@ -51,8 +54,46 @@ awaitable<Result<bool>> Ancestors::has_snapshots(Ino ino) {
   co_return !marked.empty();
 }
 
+bool Ancestors::is_fresh(Time asked, std::uint64_t generation) const {
+  return client_.runtime().now() < asked + kAncestorsKnownFor && generation == generation_;
+}
+
 awaitable<Result<void>> Ancestors::check_writable(Ino ino) {
   if (!may_be_read_only()) co_return Result<void>();
+  CO_TRY_VOID(co_await check_above(ino));
+  const auto* known = known_.find(ino);
+  co_return known != nullptr && known->has_other_names ? co_await check_all_names(ino) : Result<void>();
+}
+
+awaitable<Result<void>> Ancestors::check_writable(const wire::Attr& file) {
+  if (!may_be_read_only() || file.nlink() == 0) co_return Result<void>();
+  const auto ino = file.ino();
+  const bool has_other_names = file.nlink() > 1;
+  CO_TRY_VOID(co_await check_above(file.parent()));
+  co_return has_other_names ? co_await check_all_names(ino) : Result<void>();
+}
+
+awaitable<Result<void>> Ancestors::check_all_names(Ino file) {
+  const auto* cached = parents_.find(file);
+  auto parents = cached != nullptr ? *cached : Parents();
+  if (cached == nullptr || !is_fresh(parents.asked, parents.generation)) {
+    parents = {.dirs = {}, .asked = client_.runtime().now(), .generation = generation_};
+    wire::Query query;
+    query.mutable_get_inode()->set_ino(file);
+    query.mutable_get_inode()->set_parent_only(true);
+    query.mutable_get_inode()->set_with_names(true);
+    // The arc does not know a file that is still in the journal, which lies in no read-only directory.
+    const auto answer = co_await client_.query(client_.arc_of_ino(file), std::move(query));
+    if (answer.code() != Errc::bad_handle && answer.code() != Errc::not_found) CO_TRY_VOID(answer);
+    if (answer)
+      for (const auto& name : answer->names()) parents.dirs.insert(name.dir());
+    parents_.put(file, parents);
+  }
+  for (const auto dir : parents.dirs) CO_TRY_VOID(co_await check_above(dir));
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> Ancestors::check_above(Ino ino) {
   CO_TRY(const auto read_only, co_await select(ino, &Known::is_read_only));
   if (read_only.empty()) co_return Result<void>();
   co_return Error{Errc::read_only, "it is in a mirror or a demoted directory: see chordfs mirror status"};

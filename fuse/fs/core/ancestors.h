@@ -3,6 +3,7 @@
 // Owner: Core. Thread: the Runtime's.
 // Limits: if another mount moves a directory, or gives it a limit, that goes unnoticed for up to kAncestorsKnownFor.
 
+#include <set>
 #include <vector>
 
 #include "fuse/fs/core/metadata_store.h"
@@ -15,7 +16,7 @@ inline constexpr Duration kAncestorsKnownFor = 1s;
 class Ancestors {
  public:
   Ancestors(Client& client, MetadataStore& metadata, std::size_t directories_max)
-      : client_(client), metadata_(metadata), known_(directories_max) {}
+      : client_(client), metadata_(metadata), known_(directories_max), parents_(directories_max) {}
 
   /// From now on neither quotas nor read-only directories apply.
   void ignore_limits() { has_limits_ = false; }
@@ -27,23 +28,36 @@ class Ancestors {
 
   /// Returns the directory itself and those above it, as far as they have quotas.
   awaitable<Result<std::vector<Ino>>> with_quota(Ino dir);
-  /// Fails with read_only in a mirror. A file with several names counts where its first one is.
+  /// Fails with read_only in a mirror, and for a file that has any name in one.
   awaitable<Result<void>> check_writable(Ino ino);
+  /// Does the same for an open file. It asks nothing that would recall another mount's write delegation.
+  awaitable<Result<void>> check_writable(const wire::Attr& file);
   /// Returns true if a directory above the inode has snapshots, or a schedule for them.
   awaitable<Result<bool>> has_snapshots(Ino ino);
 
  private:
   struct Known {
     Ino parent = 0;  ///< 0: the chain ends here.
-    bool has_quota = false, is_read_only = false, has_snapshots = false;
+    bool has_quota = false, is_read_only = false, has_snapshots = false, has_other_names = false;
     Time asked{};
     std::uint64_t generation = 0;
   };
   awaitable<Result<std::vector<Ino>>> select(Ino ino, bool Known::* wanted);
+  bool is_fresh(Time asked, std::uint64_t generation) const;
+  awaitable<Result<void>> check_above(Ino ino);
+  awaitable<Result<void>> check_all_names(Ino file);
+
+  /// These are the directories of a file with several names.
+  struct Parents {
+    std::set<Ino> dirs;
+    Time asked{};
+    std::uint64_t generation = 0;
+  };
 
   Client& client_;
   MetadataStore& metadata_;
   Lru<Ino, Known> known_;
+  Lru<Ino, Parents> parents_;
   std::uint64_t generation_ = 0;
   bool has_limits_ = true;
 };
