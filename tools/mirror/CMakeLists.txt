@@ -3,5 +3,5 @@ chordfs_library(chordfs_mirror_sync
   DEPENDS chordfs_tree_tools)
 
 chordfs_library(chordfs_mirror
-  SOURCES drain.cc history.cc keys.cc pairing.cc record.cc roles.cc site.cc states.cc verify.cc worker.cc
+  SOURCES broken_names.cc drain.cc history.cc keys.cc pairing.cc record.cc roles.cc site.cc states.cc verify.cc worker.cc
   DEPENDS chordfs_mirror_sync)

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "fuse/fs/core/ancestors.h"
@@ -58,6 +59,8 @@ awaitable<Result<Undrained>> drain_mounts(RingClient& client, std::function<void
   auto& runtime = client.runtime();
   CO_TRY_VOID(co_await wait_for_nodes(client));
   CO_TRY(auto left, co_await other_sessions(client));
+  // A session that has expired in its absence may come back as a new one, with its dirty data.
+  std::map<std::uint64_t, std::string> absent;
   const auto number = runtime.random() | 1U;
   const auto begun = runtime.now();
   for (bool are_old_flushed = false;; co_await runtime.sleep(kDrainLookEvery)) {
@@ -70,13 +73,21 @@ awaitable<Result<Undrained>> drain_mounts(RingClient& client, std::function<void
       query.mutable_session_state()->set_drain(number);
       CO_TRY(const auto state, co_await client.query(client.arc_of_ino(sessions[i]), std::move(query)));
       const bool is_old = state.drain() == wire::QueryAnswer::CANNOT_DRAIN && !state.session_absent();
+      if (const auto expired = absent.find(sessions[i]); expired != absent.end() && !state.session_open()) {
+        undrained.silent.push_back(expired->second);
+        co_return Result<void>();
+      }
       if (!state.session_open() || state.drain() == wire::QueryAnswer::DRAINED || (is_old && are_old_flushed)) {
         left.erase(sessions[i]);
         co_return Result<void>();
       }
       has_old = has_old || is_old;
-      (state.session_silent() ? undrained.silent : undrained.busy)
-          .push_back(state.session_name().empty() ? fmt::format("session {:x}", sessions[i]) : state.session_name());
+      const auto name = state.session_name().empty() ? fmt::format("session {:x}", sessions[i]) : state.session_name();
+      (state.session_silent() ? undrained.silent : undrained.busy).push_back(name);
+      if (state.session_absent())
+        absent[sessions[i]] = name;
+      else
+        absent.erase(sessions[i]);
       co_return Result<void>();
     };
     CO_TRY_VOID(co_await at_once(runtime, sessions.size(), kSessionsAskedAtOnce, ask));

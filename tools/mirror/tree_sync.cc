@@ -16,6 +16,7 @@
 #include "proto/snapshots/catalog.h"
 #include "proto/snapshots/compare.h"
 #include "proto/snapshots/tree_diff.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/posix/amount.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
@@ -69,12 +70,12 @@ class TreeSync {
  public:
   TreeSync(SyncTask task, Transfer& transfer) : task_(std::move(task)), transfer_(transfer) {}
 
-  awaitable<Result<SyncedNames>> run() {
+  awaitable<Result<Synced>> run() {
     Inode top;
     CO_TRY(top.newer, co_await newer_.top());
     CO_TRY(top.older, co_await older_.top());
     CO_TRY(top.copy, co_await files_.get_attributes(task_.copy.dir()));
-    if (is_incremental_) CO_TRY_VOID(co_await find_changes());
+    if (is_incremental_ && !task_.walks) CO_TRY_VOID(co_await find_changes());
     if ((top.copy.flags() & kFlagsSticking) != 0) CO_TRY_VOID(co_await set_flags(files_, top.copy.ino(), 0));
     CO_TRY(const auto details, co_await read_details({newer_, top.newer}));
     CO_TRY_VOID(co_await cli::restrict_to(files_, top.copy, {top.newer, details.xattrs}));
@@ -88,10 +89,10 @@ class TreeSync {
     CO_TRY_VOID(co_await files_.sync_all());
     // What was read counts only if the snapshots are still there.
     for (auto* view : {&older_, &newer_, &copy_}) CO_TRY_VOID(co_await view->top());
-    SyncedNames synced;
+    Synced synced{.names = {}, .has_broken_names = has_broken_names_};
     if (!wanted_) co_return synced;
-    synced.emplace();
-    for (auto& [path, names] : *wanted_) synced->emplace(path, std::move(names.hashes));
+    synced.names.emplace();
+    for (auto& [path, names] : *wanted_) synced.names->emplace(path, std::move(names.hashes));
     co_return synced;
   }
 
@@ -166,6 +167,10 @@ class TreeSync {
   awaitable<Result<void>> sync_name(const Inode& dir, const Pair& pair) {
     const Place place{dir.copy.ino(), pair.name};
     Inode inode{.newer = pair.right};
+    if (epoch_of_cut(newer_.cut()) > 0 && pair.right.ino() != 0 && !has_broken_names_) {
+      CO_TRY(const bool is_known, co_await newer_.knows_name(pair.right, dir.newer.ino(), pair.name));
+      has_broken_names_ = has_broken_names_ || !is_known;
+    }
     // A full copy keeps the directories, with their snapshots.
     const bool stays =
         is_incremental_ ? pair.left.ino() == pair.right.ino() : is_directory(pair.left) && is_directory(pair.right);
@@ -436,6 +441,7 @@ class TreeSync {
                    std::bind_front(&TreeSync::set_aside, this)};
   Lru<std::string, Ino> copies_{kRememberedMax};
   Lru<Ino, bool> done_{kRememberedMax};
+  bool has_broken_names_ = false;
   Semaphore moving_{1};
   std::set<Ino> busy_;
   Signal not_busy_;
@@ -464,7 +470,7 @@ awaitable<Result<ChangedNames>> walk_for_changes(TreeView& older, TreeView& newe
 
 }  // namespace
 
-awaitable<Result<SyncedNames>> sync_tree(SyncTask task, Transfer& transfer) {
+awaitable<Result<Synced>> sync_tree(SyncTask task, Transfer& transfer) {
   TreeSync sync(std::move(task), transfer);
   co_return co_await sync.run();
 }

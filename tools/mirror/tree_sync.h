@@ -21,11 +21,16 @@ struct SyncTask {
   RingClient& client;
   FileSystem& files;
   wire::Snapshot copy;  ///< This snapshot of the directory to change equals `older`.
+  bool walks = false;   ///< The source's index of changes is not used.
 };
 
 /// The hashes of the names that have changed or lead to a change, by the path of their directory. Nothing: all.
 using SyncedNames = std::optional<std::map<std::string, std::set<std::uint64_t>>>;
-awaitable<Result<SyncedNames>> sync_tree(SyncTask task, Transfer& transfer);
+struct Synced {
+  SyncedNames names;
+  bool has_broken_names = false;  ///< The source has some (broken_names.h), and its index misses their changes.
+};
+awaitable<Result<Synced>> sync_tree(SyncTask task, Transfer& transfer);
 
 /// Returns a path that differs between the two snapshots although the sync has not touched it, or nothing.
 awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapshot before, wire::Snapshot after,

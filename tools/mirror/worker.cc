@@ -14,6 +14,7 @@
 #include "proto/wire/epochs.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
+#include "tools/mirror/broken_names.h"
 
 namespace chordfs::mirror {
 
@@ -159,18 +160,35 @@ void Worker::note_full_copy(std::string why) {
 /// Nothing is known of the directory, so it is kept as it is, and the full copy begins from there.
 awaitable<Result<void>> Worker::check_own_base() {
   CO_TRY(const auto epoch, co_await recovery_epoch(client_));
-  if (epoch_of_cut(record_.base().cut()) >= epoch) co_return Result<void>();
+  const bool is_stale = epoch_of_cut(record_.base().cut()) < epoch;
+  if (!is_stale && record_.sound_epoch() >= epoch) co_return Result<void>();
+  CO_TRY(const auto broken, co_await find_broken_names(client_, dir_));
+  if (!is_stale && broken.empty())
+    co_return co_await update([&](wire::Mirror& mirror) { mirror.set_sound_epoch(epoch); });
   REACHED("secondary is recovered");
   const bool is_commit = has_commit(record_) && !record_.dirty();
-  CO_TRY(const auto present, co_await take_local_snapshot(name_stem(kRecovered, record_, runtime_.wall_now())));
-  CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
+  CO_TRY(auto present, co_await take_local_snapshot(name_stem(kRecovered, record_, runtime_.wall_now())));
+  const auto adopt = [&](wire::Mirror& mirror) {
     forget_source_snapshot(mirror);
     if (!is_commit) mirror.mutable_committed()->clear_at();
     *mirror.mutable_base() = present;
-    keep_base(mirror);
     mirror.clear_dirty();
     mirror.set_is_recovered(true);
+  };
+  CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
+    adopt(mirror);
+    keep_base(mirror);
+    if (broken.empty()) mirror.set_sound_epoch(epoch);
   }));
+  if (!broken.empty()) {
+    REACHED("secondary has broken names");
+    CO_TRY_VOID(co_await remove_broken_names(client_, broken));
+    CO_TRY(present, co_await take_local_snapshot(name_stem(kUnfinished, record_, runtime_.wall_now())));
+    CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
+      adopt(mirror);
+      mirror.set_sound_epoch(epoch);
+    }));
+  }
   note_full_copy("this ring was recovered");
   co_return Result<void>();
 }
@@ -244,16 +262,19 @@ awaitable<Result<void>> Worker::finish_round(RingClient& source) {
   transfer_.set_rate(record_.rate());
   const auto point = record_.next();
   const bool is_full = !record_.committed().has_snapshot();
-  const auto commit = [&](wire::Mirror& mirror) {
+  const auto commit = [&](wire::Mirror& mirror, const Synced& synced) {
     *mirror.mutable_committed() = point;
+    REACHED_IF(synced.has_broken_names, "primary has broken names");
+    mirror.set_source_sound_epoch(synced.has_broken_names ? 0 : epoch_of(point));
     if (!is_full) return;
     mirror.clear_is_recovered();
     mirror.mutable_verdict()->set_cut(mirror.base().cut());
     mirror.mutable_verdict()->clear_differences();
   };
-  const auto done = co_await sync_and_commit(
-      {source, record_.committed().snapshot(), point.snapshot(), client_, site_.files, record_.base()},
-      name_stem(kMirrored, record_, point.at(), point.snapshot().at()), commit);
+  const auto done =
+      co_await sync_and_commit({source, record_.committed().snapshot(), point.snapshot(), client_, site_.files,
+                                record_.base(), record_.source_sound_epoch() < epoch_of(point)},
+                               name_stem(kMirrored, record_, point.at(), point.snapshot().at()), commit);
   if (done.code() == Errc::no_block || done.code() == Errc::corrupt || done.code() == Errc::disk_full)
     co_return Error{
         done.code(),
@@ -296,8 +317,9 @@ awaitable<Result<void>> Worker::roll_back() {
   transfer_.set_rate(0);
   // Restored files are new inodes, so the old snapshot cannot be the next round's base.
   const auto base = record_.base();
-  co_return co_await sync_and_commit({client_, present, base, client_, site_.files, present}, stem_of(base),
-                                     [&](wire::Mirror& mirror) { mirror.set_superseded(base.id()); });
+  co_return co_await sync_and_commit(
+      {client_, present, base, client_, site_.files, present, record_.sound_epoch() < epoch}, stem_of(base),
+      [&](wire::Mirror& mirror, const Synced&) { mirror.set_superseded(base.id()); });
 }
 
 // ---- Snapshots ----
@@ -314,14 +336,14 @@ awaitable<Result<void>> Worker::sync_and_commit(SyncTask task, std::string stem,
   if (epoch_of_cut(std::max(task.older.cut(), task.newer.cut())) < epoch) co_return recovered_meanwhile();
   CO_TRY(const auto taken, co_await take_local_snapshot(std::move(stem)));
   if (epoch_of_cut(taken.cut()) != epoch_of_cut(task.copy.cut())) co_return recovered_meanwhile();
-  CO_TRY(const auto foreign, co_await find_foreign_change(client_, task.copy, taken, synced));
+  CO_TRY(const auto foreign, co_await find_foreign_change(client_, task.copy, taken, synced.names));
   CO_TRY_VOID(co_await remove_uncommitted(foreign.empty() ? taken.id() : 0));
   CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
     mirror.clear_next();
     mirror.clear_dirty();
     if (!foreign.empty()) return;
     *mirror.mutable_base() = taken;
-    commit(mirror);
+    commit(mirror, synced);
   }));
   if (foreign.empty()) co_return co_await prune_history();
   co_return Error{Errc::overtaken,

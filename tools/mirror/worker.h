@@ -60,7 +60,7 @@ class Worker {
   awaitable<Result<void>> release_source_snapshots(RingClient& source);
   awaitable<Result<wire::Snapshot>> take_local_snapshot(std::string stem);
   /// This completes the record, once it has the new base.
-  using Commit = std::function<void(wire::Mirror&)>;
+  using Commit = std::function<void(wire::Mirror&, const Synced&)>;
   /// Changes the directory into the task's newer snapshot, and makes a snapshot of that the base.
   awaitable<Result<void>> sync_and_commit(SyncTask task, std::string stem, Commit commit);
   /// Removes the mirror's snapshots that were never committed, except for this one.

@@ -1,0 +1,74 @@
+#include "tools/mirror/broken_names.h"
+
+#include <optional>
+#include <utility>
+
+#include "fuse/fs/core/transactions.h"
+#include "proto/base/at_once.h"
+#include "proto/client/whole_ring.h"
+#include "proto/snapshots/tree_view.h"
+#include "proto/wire/posix/names.h"
+
+namespace chordfs::mirror {
+
+namespace {
+constexpr std::size_t kDirectoriesReadAtOnce = 16;
+
+awaitable<Result<ArcNumber>> arc_of_name(Client& client, const BrokenName& name) {
+  wire::Query query;
+  query.mutable_read_partitions()->set_dir(name.dir);
+  auto arc = client.arc_of_ino(name.dir);
+  CO_TRY(const auto listed, co_await client.query(arc, std::move(query)));
+  for (const auto from : listed.partitions())
+    if (from <= name_hash(name.name)) arc = arc_of_partition(client.arcs(), name.dir, from);
+  co_return arc;
+}
+}  // namespace
+
+awaitable<Result<std::vector<BrokenName>>> find_broken_names(Client& client, std::uint64_t top) {
+  TreeView view(client, top, 0);
+  std::vector<BrokenName> broken;
+  std::vector<std::uint64_t> below{top};
+  const auto examine = [&](std::uint64_t dir) -> awaitable<Result<void>> {
+    for (std::optional<std::uint64_t> after = 0; after;) {
+      CO_TRY(const auto page, co_await view.list_after(dir, *after, 0));
+      after = page.next;
+      for (const auto& [name, ino] : page.lost) broken.push_back({dir, ino, name});
+      for (const auto& [name, attr] : page.entries) {
+        CO_TRY(const bool is_known, co_await view.knows_name(attr, dir, name));
+        if (!is_known) broken.push_back({dir, attr.ino(), name});
+        if (is_known && is_directory(attr)) below.push_back(attr.ino());
+      }
+    }
+    co_return Result<void>();
+  };
+  while (!below.empty()) {
+    const auto level = std::exchange(below, {});
+    CO_TRY_VOID(co_await at_once(client.runtime(), level.size(), kDirectoriesReadAtOnce,
+                                 [&](std::size_t i) { return examine(level[i]); }));
+  }
+  co_return broken;
+}
+
+awaitable<Result<void>> remove_broken_names(Client& client, const std::vector<BrokenName>& names) {
+  for (const auto& name : names) {
+    // The full copy that follows gives the directory its flags back.
+    wire::Step unlock;
+    unlock.mutable_set_attr()->set_ino(name.dir);
+    unlock.mutable_set_attr()->set_flags(0);
+    CO_TRY_VOID(accepted(co_await client.transact(fs::transaction_of(client, name.dir, std::move(unlock)))));
+
+    wire::Transaction transaction;
+    auto& part = *transaction.add_parts();
+    CO_TRY(const auto arc, co_await arc_of_name(client, name));
+    part.set_arc(arc);
+    auto& remove = *part.add_steps()->mutable_remove();
+    remove.set_dir(name.dir);
+    remove.set_name(name.name);
+    remove.set_expected(name.ino);
+    CO_TRY_VOID(accepted(co_await client.transact(std::move(transaction))));
+  }
+  co_return Result<void>();
+}
+
+}  // namespace chordfs::mirror
