@@ -17,6 +17,12 @@ TEST_P(SwarmMirrors, EqualTheirSources) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, SwarmMirrors, each_of({.quick = 10, .deep = 60}), seed_name);
 
+class Failover : public ScenarioTest {};
+TEST_P(Failover, KeepsEveryRule) {
+  run("failover", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, Failover, each_of({.quick = 30, .deep = 300}), seed_name);
+
 class SwarmPresets : public ScenarioTest {};
 TEST_P(SwarmPresets, KeepEveryRule) {
   for (const auto& preset : swarm::presets().subspan(1)) run(preset.name, {.seed = GetParam(), .nodes = {}});

@@ -62,7 +62,7 @@ FLOORS = {
                   set()),
     "tools/csi": (["protocol", "mounter", "node", "controller"], set()),
     "fuse/fs": (["handoff", "cache", "core", "data", "locks", "entries"], {"calls.h", "ino.h", "interruption.h", "loss.h"}),
-    "tools/sim": (["world", "rings", "load", "swarm", "scenarios", "explorer", "experiments"], set()),
+    "tools/sim": (["world", "rings", "load", "swarm", "failover", "scenarios", "explorer", "experiments"], set()),
 }
 
 # ---- Doors: (rule, where it is open, what is forbidden elsewhere, what to do instead). ----

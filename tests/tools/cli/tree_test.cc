@@ -1,9 +1,8 @@
-#include "tools/cli/frame/tree.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "tests/fuse/fs/mounts.h"
+#include "tools/tree/paths.h"
 
 namespace chordfs::cli {
 namespace {

@@ -159,7 +159,12 @@ class RingWorld::Operator final : public Program {
   TaskGroup tasks_;
 };
 
-RingWorld::RingWorld(RingWorldOptions options) : options_(std::move(options)), world_(options_.seed) {
+RingWorld::RingWorld(RingWorldOptions options) : RingWorld(std::move(options), nullptr) {}
+
+RingWorld::RingWorld(RingWorldOptions options, World* shared)
+    : options_(std::move(options)),
+      own_world_(shared == nullptr ? std::make_unique<World>(options_.seed) : nullptr),
+      world_(shared == nullptr ? *own_world_ : *shared) {
   // No run lasts for a day. A scenario that needs longer sessions changes the ring's settings.
   kSessionTimeoutSeconds = kLockTimeout.count();
   stranger_.emplace(*this);
@@ -168,7 +173,19 @@ RingWorld::RingWorld(RingWorldOptions options) : options_(std::move(options)), w
   }});
   operator_->start();
   world_.after_step([this] { check_step(); });
-  world_.network().watch(&blocks_);
+  if (own_world_) world_.network().watch(&blocks_);
+}
+
+RingWorld& RingWorld::add_second_ring(RingWorldOptions options) {
+  // The watch would take the other ring's blocks for its own.
+  world_.network().watch(nullptr);
+  second_.reset(new RingWorld(std::move(options), &world_));
+  return *second_;
+}
+
+std::optional<Endpoint> RingWorld::client_address() const {
+  if (own_world_) return std::nullopt;
+  return Endpoint{fmt::format("{}0.{}", network_name(), world_.host_count()), 4100};
 }
 
 RingWorld::~RingWorld() = default;
@@ -190,7 +207,7 @@ RingWorld::Index RingWorld::make_slot(std::vector<Endpoint> via) {
   if (options_.clock_rates)
     rate = 0.8 + static_cast<double>(Rng::derived(options_.seed, "clock rate", index).below(46)) / 100;
   // Each node has a port of its own, because the checker names nodes by their ports.
-  Endpoint endpoint{fmt::format("10.0.0.{}", index), static_cast<std::uint16_t>(kPortFirst + index)};
+  Endpoint endpoint{fmt::format("{}0.{}", network_name(), index), static_cast<std::uint16_t>(kPortFirst + index)};
   slot.host =
       &world_.add_host({.endpoint = endpoint,
                         .clock_rate = rate,
@@ -264,7 +281,8 @@ void RingWorld::restart(Index index, std::optional<Index> via) {
 void RingWorld::move(Index index) {
   auto& slot = *slots_.at(index);
   ++slot.moves;
-  Endpoint to{fmt::format("10.0.{}.{}", slot.moves, index), static_cast<std::uint16_t>(kPortFirst + index)};
+  Endpoint to{fmt::format("{}{}.{}", network_name(), slot.moves, index),
+              static_cast<std::uint16_t>(kPortFirst + index)};
   world_.note(fmt::format("node {} moves from {} to {}", index, slot.host->endpoint().text(), to.text()));
   slot.host->move_to(std::move(to));
 }

@@ -71,6 +71,13 @@ class RingWorld {
   ~RingWorld();
   RingWorld(const RingWorld&) = delete;
 
+  /// Returns another ring in this world, whose lifetime is that of this one. Blocks are no longer watched.
+  RingWorld& add_second_ring(RingWorldOptions options);
+  /// The addresses of this ring's nodes begin with this.
+  std::string network_name() const { return own_world_ ? "10.0." : "10.1."; }
+  /// Returns an address for a client of this ring, or nothing if the default one will do.
+  std::optional<Endpoint> client_address() const;
+
   World& world() { return world_; }
   const RingWorldOptions& options() const { return options_; }
   ArcMap map() const { return ArcMap(options_.arc_bits); }
@@ -220,6 +227,7 @@ class RingWorld {
     std::vector<Endpoint> stranger_via;
   };
 
+  RingWorld(RingWorldOptions options, World* shared);
   Index make_slot(std::vector<Endpoint> via);
   void ended(Index index, Result<void> how, bool had_started);
   void replace_store(Index index);
@@ -252,7 +260,9 @@ class RingWorld {
   FileWatch file_watch_;
   SimHost* operator_ = nullptr;
   std::optional<Stranger> stranger_;
-  World world_;  ///< Last: its end buries the programs, which use the rest.
+  std::unique_ptr<RingWorld> second_;
+  std::unique_ptr<World> own_world_;  ///< Last: its end buries the programs, which use the rest.
+  World& world_;
 };
 
 }  // namespace chordfs

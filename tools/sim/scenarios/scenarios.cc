@@ -2,17 +2,28 @@
 
 #include <array>
 
+#include "tools/sim/failover/failover.h"
 #include "tools/sim/swarm/swarm.h"
 
 namespace chordfs {
 
 namespace {
-ScenarioReport run_swarm(const swarm::Preset& preset, const ScenarioOptions& options) {
-  ScenarioReport report;
-  swarm::play(preset, options.seed, options.nodes, [&](RingWorld& ring, const swarm::Counts& counts) {
+auto report_into(ScenarioReport& report) {
+  return [&report](RingWorld& ring, const swarm::Counts& counts) {
     report = report_of(ring);
     report.numbers.insert(counts.begin(), counts.end());
-  });
+  };
+}
+
+ScenarioReport run_swarm(const swarm::Preset& preset, const ScenarioOptions& options) {
+  ScenarioReport report;
+  swarm::play(preset, options.seed, options.nodes, report_into(report));
+  return report;
+}
+
+ScenarioReport run_failover(const ScenarioOptions& options) {
+  ScenarioReport report;
+  failover::play(options.seed, report_into(report));
   return report;
 }
 
@@ -36,6 +47,8 @@ const std::array kScenarios = {
              "blocks move while weights change, nodes and disks fail, and tables are old: no replica is lost",
              run_placement},
     Scenario{"coding", "the same while blocks are converted between replicas and erasure codes", run_coding},
+    Scenario{"failover", "a mirror between two rings, under every command, recoveries, wrong clocks and slow links",
+             run_failover},
 };
 }  // namespace
 

@@ -290,23 +290,26 @@ std::string Config::text() const {
 }
 
 /// Each value depends on the seed and the name alone, so a new threshold leaves the others of a seed as they were.
-Thresholds::Thresholds(const Config& config) {
-  const auto seed = config.ring.seed;
+Thresholds::Thresholds(std::uint64_t seed, const std::function<bool(std::string_view)>& may_be_lowered) {
   constexpr std::array kShares{0.0, 0.5, 0.5, 0.8, 0.8, 0.8, 0.8, 1.0, 1.0, 1.0};
   auto of_seed = Rng::derived(seed, "thresholds");
   const auto share = pick(of_seed, kShares);
   std::map<std::string_view, std::uint64_t> lowered;
   for (const auto* one = Tunable::first; one != nullptr; one = one->next) {
     auto rng = Rng::derived(seed, one->name);
-    if (!rng.chance(share)) continue;
-    // With pages of a few extents a contended read takes seconds by itself, and W12 times the whole call.
-    if (config.faults == FaultMode::one_down && one->name == "kExtentsPerAnswerMax") continue;
+    if (!rng.chance(share) || !may_be_lowered(one->name)) continue;
     const auto value = log_uniform(rng, one->least, std::min(one->usual, one->least * (rng.chance(0.8) ? 4 : 64)));
     one->set(value);
     lowered[one->name] = value;
   }
   for (const auto& [name, value] : lowered) text_ += fmt::format(" {}={}", name, value);
 }
+
+// With pages of a few extents a contended read takes seconds by itself, and W12 times the whole call.
+Thresholds::Thresholds(const Config& config)
+    : Thresholds(config.ring.seed, [&](std::string_view name) {
+        return config.faults != FaultMode::one_down || name != "kExtentsPerAnswerMax";
+      }) {}
 
 Thresholds::~Thresholds() {
   for (const auto* one = Tunable::first; one != nullptr; one = one->next) one->set(one->usual);

@@ -150,6 +150,7 @@ struct Config {
 /// Lowers the thresholds (proto/base/tunable.h) as the seed has them, until it is destroyed.
 class Thresholds {
  public:
+  Thresholds(std::uint64_t seed, const std::function<bool(std::string_view)>& may_be_lowered);
   explicit Thresholds(const Config& config);
   ~Thresholds();
   Thresholds(const Thresholds&) = delete;

@@ -87,9 +87,10 @@ Mount::Mount(RingWorld& ring, MountOptions options)
       options_(std::move(options)),
       memory_(options_.has_keeper ? kHandoffBytes : 0),
       memos_(options_.has_keeper ? std::make_unique<fs::Memos>(memory_) : nullptr),
-      host_(ring.world().add_host({.program = [this](Runtime& runtime, Transport& transport) {
-        return std::make_unique<Worker>(*this, runtime, transport);
-      }})) {
+      host_(ring.world().add_host(
+          {.endpoint = ring.client_address(), .program = [this](Runtime& runtime, Transport& transport) {
+             return std::make_unique<Worker>(*this, runtime, transport);
+           }})) {
   if (options_.has_key) host_.set_sender({.role = Role::rw, .key = Uuid(1, id()), .name = fmt::format("host{}", id())});
   host_.start();
 }

@@ -17,6 +17,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "proto/base/task.h"
@@ -96,6 +97,13 @@ class SimHost {
   /// As whom it is taken by those to whom it sends requests.
   const Sender& sender() const { return sender_; }
   void set_sender(Sender sender) { sender_ = std::move(sender); }
+  /// Hosts that serve at an address which begins with `network` take it for this one instead.
+  void set_sender_in(std::string network, Sender sender) {
+    other_sender_.emplace(std::move(network), std::move(sender));
+  }
+  const Sender& sender_at(const SimHost& to) const {
+    return other_sender_ && to.endpoint().host.starts_with(other_sender_->first) ? other_sender_->second : sender_;
+  }
 
   /// Called at every death, at once, while the doors are closing.
   void on_death(std::function<void(Death)> callback) { on_death_.push_back(std::move(callback)); }
@@ -131,6 +139,7 @@ class SimHost {
   std::vector<EventQueue::Slot> held_;  ///< What would have happened while paused.
   Duration wall_error_{};
   Sender sender_{.role = Role::node};
+  std::optional<std::pair<std::string, Sender>> other_sender_;
   Traffic traffic_;
   Signal died_;
   std::vector<std::function<void(Death)>> on_death_;

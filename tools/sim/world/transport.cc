@@ -107,7 +107,7 @@ awaitable<void> SimTransport::serve_one(Caller caller, Request request) {
                                                 ? watch->wants_reply_to({carried_by(request.header), request.payload})
                                                 : watch->wants_reply_to(request));
   const wire::Request asked = watched ? carried_by(request.header) : wire::Request();
-  Reply reply = co_await handler_(std::move(request), caller.host->sender());
+  Reply reply = co_await handler_(std::move(request), caller.host->sender_at(host_));
   if (closed_) co_return;
   if (watched) watch->served(host_, asked, reply);
   entry.answered = true;

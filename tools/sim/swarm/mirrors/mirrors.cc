@@ -6,6 +6,7 @@
 #include "proto/snapshots/catalog.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
+#include "tools/mirror/pairing.h"
 #include "tools/mirror/roles.h"
 #include "tools/mirror/verify.h"
 #include "tools/sim/load/books.h"
@@ -18,10 +19,23 @@ namespace chordfs::swarm {
 namespace {
 constexpr Duration kWorkerPatience = 40s, kWorkerTimeout = 15s;
 
-awaitable<Result<Ino>> snapshot_top(FileSystem& files, Ino dir, std::string name) {
-  CO_TRY(const auto list, co_await files.lookup(dir, std::string(kSnapshotsName)));
-  CO_TRY(const auto top, co_await files.lookup(list.ino(), std::move(name)));
-  co_return top.ino();
+/// Both sides are in one ring.
+class OwnRing final : public mirror::Primaries {
+ public:
+  explicit OwnRing(RingClient& client) : client_(client) {}
+  awaitable<Result<void>> connect(wire::Mirror /*mirror*/, mirror::SourceWork work) override {
+    co_return co_await work(client_);
+  }
+  void delete_key(const wire::Mirror& /*mirror*/) override {}
+
+ private:
+  RingClient& client_;
+};
+
+/// Some of the swarm's mounts are always dead or cut off. Returns true if this one has drained.
+awaitable<Result<bool>> demote(mirror::Site& site, Ino dir, const Mount& user) {
+  CO_TRY(const auto unflushed, co_await mirror::demote(site, dir, "/former", mirror::Force::yes, [](const auto&) {}));
+  co_return std::ranges::count(unflushed, user.options().name) == 0;
 }
 }  // namespace
 
@@ -100,7 +114,9 @@ awaitable<Result<void>> Mirrors::in_worker(SiteWork work, bool is_killed) {
       co_return Result<void>();
     }
     auto result = co_await mount.call([&](FileSystem& files, CallNumber) -> awaitable<Result<void>> {
-      mirror::Site site{dynamic_cast<RingClient&>(files.client()), files, mount.options().name};
+      auto& client = dynamic_cast<RingClient&>(files.client());
+      OwnRing primaries(client);
+      mirror::Site site{client, files, primaries, mount.options().name};
       session = site.client.last_session();
       site.client.make_transient();
       files.work_for_mirror();
@@ -131,26 +147,22 @@ awaitable<Result<void>> Mirrors::set_up(mirror::Site& site, Pair& pair) {
     pair.is_reversed = true;
   }
   CO_TRY(const auto settings, co_await read_settings(site.client));
-  if (find_mirror(settings, pair.primary) != nullptr) CO_TRY_VOID(co_await mirror::make_writable(site, pair.primary));
+  if (find_mirror(settings, pair.primary) != nullptr) {
+    mirror::Worker worker(site, pair.primary, {});
+    CO_TRY_VOID(co_await mirror::promote(site, worker, pair.primary, mirror::Force::yes));
+  }
   if (record) co_return co_await mirror::set_paused(site.client, pair.secondary, false);
   if (pair.is_reversed && find_mirror(settings, pair.secondary) == nullptr)
-    CO_TRY_VOID(co_await mirror::demote(site, pair.secondary, "/former"));
-  wire::Mirror wanted;
-  wanted.set_dir(pair.secondary);
-  wanted.mutable_source()->set_dir(pair.primary);
-  wanted.set_every_seconds(3600);
-  wanted.set_keep(2);
-  CO_TRY_VOID(co_await mirror::add(site, site.client, wanted));
+    CO_TRY_VOID(co_await mirror::begin_demotion(site, pair.secondary, "/former", mirror::Command::demote));
+  CO_TRY_VOID(
+      co_await mirror::add(site, site.client, {pair.secondary, "", pair.primary, {.every_seconds = 3600, .keep = 2}}));
   co_return Result<void>();
 }
 
 awaitable<Result<void>> Mirrors::sync(mirror::Site& site, Pair& pair) {
   CO_TRY_VOID(co_await set_up(site, pair));
   mirror::Worker worker(site, pair.secondary, {.patience = kWorkerPatience});
-  CO_TRY_VOID(co_await worker.run([&]() -> awaitable<Result<void>> {
-    if (rng_.chance(0.03)) CO_TRY_VOID(co_await worker.forget_source_snapshot());
-    co_return co_await worker.sync(site.client);
-  }));
+  CO_TRY_VOID(co_await worker.run([&] { return worker.sync(site.client, {.full = rng_.chance(0.03)}); }));
   if (!worker.diverged().empty() && !pair.is_reversed) run_.ring.violation("W15: a mirror diverges by itself");
   co_return Result<void>();
 }
@@ -160,10 +172,14 @@ awaitable<Result<void>> Mirrors::fail_over(mirror::Site& site, Pair& pair, bool 
   CO_TRY(const auto record, co_await mirror::read_mirror(site.client, pair.secondary));
   // Without a common snapshot there is no failback.
   if (!record.committed().has_snapshot()) co_return Result<void>();
-  if (!is_forced) CO_TRY_VOID(co_await mirror::demote(site, pair.primary, "/former"));
+  if (!is_forced) {
+    CO_TRY(const bool is_drained, co_await demote(site, pair.primary, mounts_.front()));
+    is_forced = !is_drained;
+  }
   pair.may_be_promoted = true;
   mirror::Worker worker(site, pair.secondary, {.patience = kWorkerPatience, .ignores_pause = true});
-  CO_TRY_VOID(co_await mirror::promote(site, worker, pair.secondary, is_forced ? nullptr : &site.client));
+  CO_TRY_VOID(
+      co_await mirror::promote(site, worker, pair.secondary, is_forced ? mirror::Force::yes : mirror::Force::no));
   CO_TRY(const auto committed,
          co_await snapshot_top(site.files, pair.primary, worker.record().committed().snapshot().name()));
   CO_TRY(const auto wrong, co_await compare_trees(site.files, is_forced ? committed : pair.primary, pair.secondary));
@@ -197,8 +213,8 @@ awaitable<Result<void>> Mirrors::finish() {
                                             run_.ring.violation(fmt::format("W15: verify reports {}: {}", what, path));
                                           }));
       mirror::Worker worker(site, pair.secondary, {.patience = kWorkerPatience, .ignores_pause = true});
-      CO_TRY_VOID(co_await mirror::remove(site, worker, pair.secondary, true));
-      co_return co_await mirror::release_holds(site.client, worker.record());
+      CO_TRY(const auto ended, co_await mirror::remove(site, worker, pair.secondary, mirror::Force::no));
+      co_return ended.holds;
     }));
   }
   std::ignore = co_await mounts_.front().unmount();

@@ -9,6 +9,7 @@
 #include "proto/wire/posix/acl.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/xattrs.h"
+#include "proto/wire/settings.h"
 #include "tools/sim/swarm/config.h"
 
 namespace chordfs::swarm {
@@ -22,7 +23,11 @@ struct TreeEntry {
 };
 using Listing = std::map<std::string, TreeEntry>;
 
-awaitable<Result<Listing>> list_tree(FileSystem& files, Ino top) {
+bool is_lost(const Result<wire::Attr>& attr) {
+  return attr ? attr->nlink() == 0 : attr.code() == Errc::bad_handle || attr.code() == Errc::not_found;
+}
+
+awaitable<Result<Listing>> list_tree(FileSystem& files, Ino top, Damage damage = Damage::none) {
   Listing all;
   CO_TRY(all[""].attr, co_await files.get_attributes(top));
   // Each path sorts after its directory, so the loop comes to what it inserts.
@@ -32,8 +37,10 @@ awaitable<Result<Listing>> list_tree(FileSystem& files, Ino top) {
       if (page.empty()) break;
       cookie = page.back().cookie;
       for (const auto& entry : page) {
-        CO_TRY(auto attr, co_await files.get_attributes(entry.ino));
-        all[path + "/" + entry.name] = {{dir.attr.ino(), entry.name}, std::move(attr)};
+        auto attr = co_await files.get_attributes(entry.ino);
+        if (damage == Damage::expected && is_lost(attr)) continue;
+        CO_TRY_VOID(attr);
+        all[path + "/" + entry.name] = {{dir.attr.ino(), entry.name}, *std::move(attr)};
       }
     }
   co_return all;
@@ -44,7 +51,7 @@ std::string random_acl(Rng& rng) {
   std::string value{2, 0, 0, 0};
   for (const char tag : {'\x01', '\x02', '\x04', '\x10', '\x20'}) {
     value += {tag, 0, static_cast<char>(rng.below(8)), 0};
-    value += tag == 2 ? std::string{7, 0, 0, 0} : std::string(4, '\xff');
+    value += tag == 2 ? std::string{kUserInAcls, 0, 0, 0} : std::string(4, '\xff');
   }
   return value;
 }
@@ -70,7 +77,12 @@ awaitable<Result<void>> change_attributes(FileSystem& files, Rng& rng, Ino ino) 
   const std::array<std::string, 4> names{"user.a", "user.b", std::string(kAccessAcl), std::string(kDefaultAcl)};
   constexpr std::array<std::uint32_t, 5> kFlags{0, 0, kFlagImmutable, kFlagAppend, kFlagNoDump};
   const auto number = static_cast<std::uint32_t>(rng.below(010000));
-  const auto kind = rng.below(5);
+  const auto kind = rng.below(7);
+  if (kind > 4) {
+    constexpr std::array<std::uint32_t, 5> kModes{0700, 0750, 0755, 0705, 0755};
+    CO_TRY_VOID(co_await files.set_attributes(ino, {.mode = pick(rng, kModes)}));
+    co_return Result<void>();
+  }
   if (kind == 0) co_return co_await files.set_xattr(ino, pick(rng, names), random_acl(rng), SetXattr::any);
   if (kind == 1) co_return co_await files.remove_xattr(ino, pick(rng, names));
   CO_TRY_VOID(co_await files.set_attributes(ino, kind == 2
@@ -130,14 +142,16 @@ awaitable<Result<std::string>> describe_contents(FileSystem& files, Opened file)
   }
 }
 
-awaitable<Result<std::string>> describe_inode(FileSystem& files, wire::Attr attr) {
-  auto text =
+awaitable<Result<ImageEntry>> describe_inode(FileSystem& files, wire::Attr attr) {
+  ImageEntry entry{.attr = attr, .origin = files.origin_of(attr.ino())};
+  entry.attributes =
       fmt::format("type {} mode {:o} owner {}:{} mtime {} flags {:x} rdev {} quota {}", static_cast<int>(attr.type()),
                   attr.mode(), attr.uid(), attr.gid(), attr.mtime(), attr.flags(), attr.rdev(), attr.quota().bytes());
   CO_TRY(const auto names, co_await files.list_xattrs(attr.ino()));
   for (const auto& name : names) {
     CO_TRY(const auto value, co_await files.get_xattr(attr.ino(), name));
-    text += fmt::format(" {}={:x}", name, crc32c(value));
+    entry.attributes += fmt::format(" {}={:x}", name, crc32c(value));
+    if (name == kAccessAcl) entry.acl = value;
   }
   Result<std::string> rest = std::string();
   if (attr.type() == wire::FILE_SYMLINK) rest = co_await files.read_link(attr.ino());
@@ -146,14 +160,16 @@ awaitable<Result<std::string>> describe_inode(FileSystem& files, wire::Attr attr
     rest = co_await describe_contents(files, opened);
     co_await files.release(opened.handle);
   }
-  co_return rest ? text + *rest : rest;
+  CO_TRY(entry.contents, std::move(rest));
+  co_return entry;
 }
 }  // namespace
 
-awaitable<Result<void>> change_randomly(FileSystem& files, Rng& rng, std::array<Ino, 2> tops, std::size_t calls) {
+awaitable<Result<void>> change_randomly(FileSystem& files, Rng& rng, std::array<Ino, 2> tops, std::size_t calls,
+                                        Damage damage) {
   std::vector<TreeEntry> known;
   for (const auto top : tops) {
-    CO_TRY(const auto listing, co_await list_tree(files, top));
+    CO_TRY(const auto listing, co_await list_tree(files, top, damage));
     for (const auto& [path, entry] : listing)
       if (top == tops[0] || rng.chance(0.5)) known.push_back(entry);
   }
@@ -169,23 +185,64 @@ awaitable<Result<void>> clear_flags(FileSystem& files, Ino top) {
   co_return Result<void>();
 }
 
-awaitable<Result<std::string>> compare_trees(FileSystem& files, Ino original, Ino copy) {
-  CO_TRY(auto wanted, co_await list_tree(files, original));
-  CO_TRY(auto found, co_await list_tree(files, copy));
-  for (const auto& [path, entry] : found)
-    if (!wanted.contains(path)) co_return path + " is extra";
-  std::map<Ino, std::string> first_names;
-  for (auto& [path, entry] : wanted) {
-    if (!found.contains(path)) co_return path + " is missing";
-    auto& attr = found[path].attr;
-    if (first_names.try_emplace(entry.attr.ino(), path).first->second !=
-        first_names.try_emplace(attr.ino(), path).first->second)
-      co_return path + " has other hard links";
-    CO_TRY(const auto expected, co_await describe_inode(files, entry.attr));
-    CO_TRY(const auto actual, co_await describe_inode(files, attr));
-    if (expected != actual) co_return fmt::format("{}/ has {} instead of {}", path, actual, expected);
+awaitable<Result<void>> remove_unreadable(FileSystem& files, Ino top) {
+  for (std::vector dirs{top}; !dirs.empty();) {
+    const auto dir = dirs.back();
+    dirs.pop_back();
+    CO_TRY(const auto page, co_await files.read_directory(dir, 0, 1000, false));
+    for (const auto& entry : page) {
+      const auto attr = co_await files.get_attributes(entry.ino);
+      if (is_lost(attr)) continue;
+      if (attr && co_await describe_inode(files, *attr)) {
+        if (is_directory(*attr)) dirs.push_back(entry.ino);
+        continue;
+      }
+      for (const auto ino : {dir, entry.ino}) std::ignore = co_await files.set_attributes(ino, {.flags = 0});
+      CO_TRY_VOID(co_await (entry.type == wire::FILE_DIRECTORY ? files.remove_directory(dir, entry.name)
+                                                               : files.unlink(dir, entry.name)));
+    }
   }
-  co_return std::string();
+  co_return Result<void>();
+}
+
+awaitable<Result<Ino>> snapshot_top(FileSystem& files, Ino dir, std::string name) {
+  CO_TRY(const auto list, co_await files.lookup(dir, std::string(kSnapshotsName)));
+  CO_TRY(const auto top, co_await files.lookup(list.ino(), std::move(name)));
+  co_return top.ino();
+}
+
+awaitable<Result<TreeImage>> read_image(FileSystem& files, Ino top, Damage damage) {
+  CO_TRY(const auto listing, co_await list_tree(files, top, damage));
+  TreeImage image;
+  for (const auto& [path, entry] : listing) {
+    CO_TRY(image[path], co_await describe_inode(files, entry.attr));
+  }
+  co_return image;
+}
+
+std::string first_difference(const TreeImage& original, const TreeImage& copy) {
+  for (const auto& [path, entry] : copy)
+    if (!original.contains(path)) return path + " is extra";
+  std::map<Ino, std::string> first_wanted, first_found;
+  for (const auto& [path, wanted] : original) {
+    if (!copy.contains(path)) return path + " is missing";
+    const auto& found = copy.at(path);
+    // A recovery may give an inode two names while it counts one. Its copies are then separate.
+    const bool is_linked = !is_directory(wanted.attr) && wanted.attr.nlink() > 1;
+    if ((is_linked ? first_wanted.try_emplace(wanted.origin, path).first->second : path) !=
+        first_found.try_emplace(found.origin, path).first->second)
+      return path + " has other hard links";
+    if (wanted.attributes != found.attributes || wanted.contents != found.contents)
+      return fmt::format("{}/ has {}{} instead of {}{}", path, found.attributes, found.contents, wanted.attributes,
+                         wanted.contents);
+  }
+  return {};
+}
+
+awaitable<Result<std::string>> compare_trees(FileSystem& files, Ino original, Ino copy) {
+  CO_TRY(const auto wanted, co_await read_image(files, original));
+  CO_TRY(const auto found, co_await read_image(files, copy));
+  co_return first_difference(wanted, found);
 }
 
 }  // namespace chordfs::swarm
