@@ -106,6 +106,9 @@ class TreeSync {
     bool is_fresh = false;  ///< The copy was made just now.
     /// It may still have names that it is to lose, or that lie in directories whose permissions are not yet right.
     bool has_other_names = false;
+    /// It lies at or below a broken name, so its number does not identify its copy. Each round copies it anew.
+    bool is_detached = false;
+    const Pair* found_in = nullptr;
   };
 
   // ---- What to look at ----
@@ -149,14 +152,14 @@ class TreeSync {
       if (found == wanted_->end()) co_return Result<void>();
       if (found->second.hashes.size() <= kMirrorChangesPerDirectoryMax) only = &found->second;
     }
-    co_return co_await walk_.for_each_name({"", std::move(path), dir.older, dir.newer}, only, [&](const Pair& pair) {
-      return pair.is_passed ? pass(dir, pair) : sync_name(dir, pair);
-    });
+    co_return co_await walk_.for_each_name(
+        {"", std::move(path), dir.older, dir.newer, false, dir.found_in}, only,
+        [&](const Pair& pair) { return pair.is_passed ? pass(dir, pair) : sync_name(dir, pair); });
   }
 
   awaitable<Result<void>> pass(const Inode& dir, const Pair& pair) {
     REACHED("round passes a directory without reading it");
-    Inode inode{.older = pair.left, .newer = pair.right};
+    Inode inode{.older = pair.left, .newer = pair.right, .found_in = pair.above};
     CO_TRY(inode.copy, co_await look_up(files_, {dir.copy.ino(), pair.name}));
     if (!is_directory(inode.copy)) co_return lost_copy();
     co_return co_await sync_entries(pair.path, inode);
@@ -166,11 +169,10 @@ class TreeSync {
 
   awaitable<Result<void>> sync_name(const Inode& dir, const Pair& pair) {
     const Place place{dir.copy.ino(), pair.name};
-    Inode inode{.newer = pair.right};
-    if (epoch_of_cut(newer_.cut()) > 0 && pair.right.ino() != 0 && !has_broken_names_) {
-      CO_TRY(const bool is_known, co_await newer_.knows_name(pair.right, dir.newer.ino(), pair.name));
-      has_broken_names_ = has_broken_names_ || !is_known;
-    }
+    Inode inode{.newer = pair.right, .found_in = pair.above};
+    CO_TRY(const bool is_broken, co_await has_broken_name(dir, pair));
+    inode.is_detached = dir.is_detached || is_broken;
+    if (inode.is_detached) co_return co_await replace(place, pair, std::move(inode));
     // A full copy keeps the directories, with their snapshots.
     const bool stays =
         is_incremental_ ? pair.left.ino() == pair.right.ino() : is_directory(pair.left) && is_directory(pair.right);
@@ -200,6 +202,28 @@ class TreeSync {
     if (inode.copy.ino() == 0)
       CO_TRY_VOID(co_await (inode.older.ino() != 0 ? move_here(inode, place) : make_here(inode, place)));
     if (inode.copy.type() != inode.newer.type()) co_return lost_copy();
+    co_return co_await sync_inode(pair.path, inode);
+  }
+
+  awaitable<Result<bool>> has_broken_name(const Inode& dir, const Pair& pair) {
+    if (epoch_of_cut(newer_.cut()) == 0) co_return false;
+    bool is_known = true;
+    if (pair.right.ino() != 0) {
+      CO_TRY(is_known, co_await newer_.knows_name(pair.right, dir.newer.ino(), pair.name));
+      has_broken_names_ = has_broken_names_ || !is_known;
+    }
+    if (is_known && pair.left.ino() != 0) {
+      CO_TRY(is_known, co_await older_.knows_name(pair.left, dir.older.ino(), pair.name));
+    }
+    co_return !is_known;
+  }
+
+  awaitable<Result<void>> replace(const Place& place, const Pair& pair, Inode inode) {
+    transfer_.count_inode();
+    if (pair.left.ino() != 0) CO_TRY_VOID(co_await vacate(place, pair.left));
+    if (pair.right.ino() == 0) co_return Result<void>();
+    CO_TRY(inode.copy, co_await look_up(files_, place));
+    if (inode.copy.ino() == 0) CO_TRY_VOID(co_await make(inode, place));
     co_return co_await sync_inode(pair.path, inode);
   }
 
@@ -353,7 +377,7 @@ class TreeSync {
   /// The modification time is set last. It shows that a file is done, unless the file had that time before.
   bool is_done(const Inode& inode) const {
     const auto mtime = inode.newer.mtime();
-    return done_.contains(inode.newer.ino()) || closed_.contains(inode.newer.ino()) ||
+    return (!inode.is_detached && (done_.contains(inode.newer.ino()) || closed_.contains(inode.newer.ino()))) ||
            (!inode.is_fresh && inode.copy.mtime() == mtime && inode.copy.size() == inode.newer.size() &&
             (inode.older.ino() == 0 || inode.older.mtime() != mtime));
   }
@@ -390,7 +414,7 @@ class TreeSync {
       co_return Result<void>();
     }
     CO_TRY_VOID(co_await sync_attributes(inode, details.xattrs));
-    if (!is_directory(newer) && newer.nlink() > 1) done_.put(newer.ino(), true);
+    if (!is_directory(newer) && newer.nlink() > 1 && !inode.is_detached) done_.put(newer.ino(), true);
     co_return Result<void>();
   }
 

@@ -13,6 +13,13 @@ namespace chordfs::mirror {
 
 namespace {
 TUNABLE(std::uint32_t, kMirrorPageEntries, 512, 1);
+
+/// Broken names can make a loop (broken_names.h).
+bool lies_above(const wire::Attr& attr, const TreeWalk::Pair& dir) {
+  for (const auto* one = &dir; one != nullptr; one = one->above)
+    if (one->right.ino() == attr.ino()) return true;
+  return false;
+}
 }  // namespace
 
 awaitable<Result<void>> TreeWalk::for_each_name(const Pair& dir, const Selection* only, Visit visit) {
@@ -50,10 +57,13 @@ awaitable<Result<void>> TreeWalk::visit_page(const Pair& dir, TreeView::Entries 
   std::vector<Pair> files, directories;
   for (const auto& [name, attr] : left) right.try_emplace(name);
   for (auto& [name, attr] : right) {
+    if (is_directory(attr) && lies_above(attr, dir)) attr.Clear();
+    if (attr.ino() == 0 && left[name].ino() == 0) continue;
     auto& list = is_directory(attr) ? directories : files;
-    list.push_back({name, path_below(dir.path, name), std::move(left[name]), std::move(attr)});
+    list.push_back({name, path_below(dir.path, name), std::move(left[name]), std::move(attr), false, &dir});
   }
-  for (const auto& [name, attr] : passed) directories.push_back({name, path_below(dir.path, name), attr, attr, true});
+  for (const auto& [name, attr] : passed)
+    directories.push_back({name, path_below(dir.path, name), attr, attr, true, &dir});
   left.clear();
   right.clear();
   const auto visit_one = [&](const Pair& pair) -> awaitable<Result<void>> {

@@ -24,6 +24,7 @@ class TreeWalk {
     std::string name, path;
     wire::Attr left, right;
     bool is_passed = false;
+    const Pair* above = nullptr;
   };
   /// These are the names of a directory that matter.
   struct Selection {

@@ -171,8 +171,11 @@ class Failover {
   /// One node misses some rounds. Two others are then lost for ever, perhaps during a round.
   void recover(Side& side) {
     auto& ring = side.site.ring;
-    auto nodes = ring.serving_nodes();
+    // Two of an arc's three replicas are lost. The node that is behind has the third, or is another.
+    auto nodes = ring.holders(static_cast<ArcNumber>(rng_.below(ring.map().count())));
     std::ranges::rotate(nodes, nodes.begin() + static_cast<std::ptrdiff_t>(rng_.below(nodes.size())));
+    for (const auto node : ring.serving_nodes())
+      if (std::ranges::count(nodes, node) == 0 && rng_.chance(0.5)) nodes[2] = node;
     step("M5: a round", converge());
     ring.host(nodes[2]).crash();
     world_.run_for(3s);
@@ -253,6 +256,8 @@ class Failover {
     awaitable<Result<void>> attempt() {
       CO_TRY_VOID(co_await client_.connect());
       CO_TRY(const auto recovery, co_await look_for_recovery(client_, lost_));
+      if (recovery.steps.empty() && !has_begun_) co_return Error{Errc::invalid, "no arc needs a recovery"};
+      has_begun_ = true;
       CO_TRY_VOID(co_await carry_out(client_, recovery, lost_, [](std::size_t) {}));
       // The administrator does not run `chordfs verify`, or has run it already. Neither may matter.
       co_return client_.runtime().below(2) == 0 ? co_await ask_for_verify(client_) : Result<void>();
@@ -261,6 +266,7 @@ class Failover {
     RingClient client_;
     const std::set<Endpoint> lost_;
     std::optional<Result<void>>& outcome_;
+    bool has_begun_ = false;
   };
 
   awaitable<Result<void>> check_after_recovery(Side& side, Time began, Side* follower) {

@@ -13,6 +13,10 @@ namespace {
 constexpr std::size_t kRandomDigits = 3;
 constexpr std::uint32_t kRead = 4, kSearch = 1;
 
+bool is_commit(std::string_view name) {
+  return name.starts_with("mirror-") && !name.starts_with("mirror-1970");
+}
+
 struct User {
   std::uint32_t uid = 0, gid = 0;
   friend auto operator<=>(const User&, const User&) = default;
@@ -58,18 +62,17 @@ std::string HistoryWatch::look(const Look& look) {
     const auto* hold = find_hold(look.settings, one.id());
     const bool is_own =
         mirror != nullptr && one.cut() <= mirror->base().cut() && (hold == nullptr || hold->owner() == 0);
-    if (is_own && stem.starts_with("mirror-") && !stem.starts_with("mirror-1970"))
-      commits_.try_emplace(stem, made, one.cut());
+    if (is_own && is_commit(stem)) commits_.try_emplace(stem, made, one.cut());
   }
 
   std::string wrong;
   const auto count_snapshots = [&](std::uint64_t after) {
-    return std::ranges::count_if(
-        look.snapshots, [&](const auto& one) { return one.cut() > after && one.name().starts_with("mirror-"); });
+    return std::ranges::count_if(look.snapshots,
+                                 [&](const auto& one) { return one.cut() > after && is_commit(one.name()); });
   };
   auto oldest = look.now;
-  for (const auto& [stem, commit] : commits_)
-    if (present.contains(stem)) oldest = std::min(oldest, commit.made);
+  for (const auto& stem : present)
+    if (is_commit(stem)) oldest = std::min(oldest, first_seen_.at(stem));
   for (const auto& [stem, commit] : commits_) {
     if (present.contains(stem) || look.excuses_losses) continue;
     if (std::cmp_less(count_snapshots(commit.cut), look.keep))
