@@ -108,6 +108,17 @@ tests:
           - {labels: '{alertname="ChordfsMirrorLate"}', value: 1}
           - {labels: '{alertname="ChordfsMirrorPinsSpace"}', value: 1}
 
+  - name: a mirror differs until it is repaired
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_mirror_differences{job="secondary",instance="b"}', values: 0x10 3x10 0x10}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing",severity="critical"})
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="ChordfsMirrorDiffers"}', value: 1}]
+      - {expr: 'ALERTS', eval_time: 25m, exp_samples: []}
+
   - name: damaged metadata is refilled late
     interval: 1m
     input_series:

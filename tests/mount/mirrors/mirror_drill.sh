@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The manual's drill, as it is printed: the primary is destroyed while PostgreSQL writes, and a new one takes its place.
+# The manual's drill, as it is printed: after a rehearsal, the primary is destroyed while PostgreSQL writes, and a new one takes its place.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 # shellcheck source=tests/mount/lib/sites_lib.sh
@@ -33,6 +33,11 @@ background+=($!)
 has_enough() { [ "$(transactions)" -ge 100 ]; }
 wait_until "PostgreSQL writes" 600 has_enough
 wait_until "the first copy is there" 600 test -d "$b/projects/.snapshots/latest"
+follow_manual Rehearse
+echo rehearsal >"$b/projects/note"
+follow_manual 'Follow again'
+is "what the rehearsal has written" "$(cat "$b"/projects/.snapshots/diverged-*/note)" rehearsal
+[ ! -e "$b/projects/note" ] || fail "the rehearsal's file is still in the mirror"
 promised=$(transactions)
 touch "$a/projects/marker"
 wait_until "the mirror follows" 600 test -e "$b/projects/.snapshots/latest/marker"
