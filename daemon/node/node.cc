@@ -556,6 +556,8 @@ awaitable<Result<void>> Node::forget(wire::ForgetNode request) {
     roster_->forget(node);
   if (!request.fence()) co_return co_await lost_.forget(node);
 
+  // The settings may be about to go back in time.
+  if (settings_) settings_->look();
   if (config_.fence)
     if (auto noted = config_.fence(node); !noted) spdlog::warn("{}", noted.error().text());
   if (request.node() != self_.node()) co_return co_await lost_.fence(node);

@@ -50,7 +50,8 @@ awaitable<void> SettingsWatch::learn() {
     }
     if (settings) settings_ = *std::move(settings);
     snapshots_ = snapshot_totals(settings_);
-    highest_ = std::max(highest_, settings_.number());
+    // `chordfs recover` may have taken the number back, and the next changes must not pass for old ones.
+    highest_ = asked_ == doubt ? settings_.number() : std::max(highest_, settings_.number());
     answered_ = doubt;
     changed_();
     news_.notify_all();
