@@ -66,6 +66,10 @@ void remember_former(wire::RingSettings& settings, wire::Mirror mirror) {
   *all.Add() = std::move(mirror);
 }
 
+bool has_broken_source(const wire::Mirror& mirror) {
+  return mirror.source_sound_epoch() < epoch_of_cut(mirror.committed().snapshot().cut());
+}
+
 bool is_same_source(const wire::Mirror::Source& a, const wire::Mirror::Source& b) {
   return a.ring() == b.ring() && a.dir() == b.dir();
 }

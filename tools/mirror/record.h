@@ -27,6 +27,8 @@ wire::Mirror* mutable_mirror(wire::RingSettings& settings, Ino dir);
 /// Returns the last record that the directory had as a secondary, or null.
 const wire::Mirror* find_former(const wire::RingSettings& settings, Ino dir);
 void remember_former(wire::RingSettings& settings, wire::Mirror mirror);
+/// Returns true if the last round has met broken names at the source (broken_names.h).
+bool has_broken_source(const wire::Mirror& mirror);
 bool is_same_source(const wire::Mirror::Source& a, const wire::Mirror::Source& b);
 
 wire::ChangeSnapshots::Holder holder_of(const wire::Mirror& mirror);

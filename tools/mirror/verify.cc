@@ -21,7 +21,8 @@ class Comparison {
         report_(std::move(report)),
         copy_(client, mirror.dir(), mirror.base().cut()),
         original_(source, mirror.source().dir(), mirror.committed().snapshot().cut(), transfer.meter()),
-        walk_(copy_, original_, transfer, mirror.dir()) {}
+        walk_(copy_, original_, transfer, mirror.dir()),
+        checks_links_(!has_broken_source(mirror)) {}
 
   awaitable<Result<void>> run() {
     TreeWalk::Pair top;
@@ -51,7 +52,7 @@ class Comparison {
     if (is_directory(original))
       co_return co_await walk_.for_each_name(pair, nullptr, std::bind_front(&Comparison::compare, this));
     // Link counts may differ, because a file may have names outside of the mirror.
-    if (copy.nlink() > 1 || original.nlink() > 1) {
+    if (checks_links_ && (copy.nlink() > 1 || original.nlink() > 1)) {
       const auto [known, is_first] = copies_.try_emplace(original.ino(), copy.ino());
       const auto back = originals_.try_emplace(copy.ino(), original.ino()).first;
       if (expect(known->second == copy.ino() && back->second == original.ino(), "links") && !is_first)
@@ -80,6 +81,7 @@ class Comparison {
   const OnDifference report_;
   TreeView copy_, original_;
   TreeWalk walk_;
+  const bool checks_links_;  ///< Below a broken name, each name has a copy of its own.
   std::map<Ino, Ino> copies_, originals_;
 };
 }  // namespace

@@ -93,6 +93,9 @@ void add_secondary(MirrorReport& report, const std::string& path, const wire::Mi
                         differences, differences == 1 ? "" : "s");
   if (facts.is_recovered)
     text += "  this ring was recovered, so the copy may lack files until a round has copied everything\n";
+  if (mirror::has_broken_source(mirror) && mirror.committed().at() >= mirror.added())
+    text +=
+        "  rounds list the whole tree, because a recovery has broken names at the primary: run chordfs verify there\n";
   for (const auto& name : facts.kept)
     text += fmt::format("  keeps {}, which may have files that the primary has lost, until chordfs snapshot rm\n",
                         printable(name));

@@ -68,6 +68,11 @@ bool is_writable(State state) {
   return state == State::ordinary || state == State::primary;
 }
 
+/// Names that a recovery has broken are copied as separate files.
+swarm::Links links_of(const wire::Mirror& record) {
+  return mirror::has_broken_source(record) ? swarm::Links::ignored : swarm::Links::compared;
+}
+
 class Failover {
  public:
   explicit Failover(std::uint64_t seed) : seed_(seed) {
@@ -483,8 +488,9 @@ class Failover {
     if (secondary.differs) co_return Result<void>();
     CO_TRY(const auto original, co_await other(secondary).site.image());
     CO_TRY(const auto settings, co_await secondary.site.settings());
-    CO_TRY(const auto copy, co_await secondary.site.image(find_mirror(settings, secondary.site.dir)->base().name()));
-    if (const auto wrong = swarm::first_difference(original, copy); !wrong.empty())
+    const auto& record = *find_mirror(settings, secondary.site.dir);
+    CO_TRY(const auto copy, co_await secondary.site.image(record.base().name()));
+    if (const auto wrong = swarm::first_difference(original, copy, links_of(record)); !wrong.empty())
       ring_.violation("M2: after a round " + wrong);
     count("rounds compared");
     co_return Result<void>();
@@ -626,7 +632,7 @@ class Failover {
     if (original.code() == Errc::not_found) co_return Result<void>();
     CO_TRY_VOID(original);
     CO_TRY(const auto copy, co_await side.site.image(record->base().name()));
-    if (const auto wrong = swarm::first_difference(*original, copy); !wrong.empty())
+    if (const auto wrong = swarm::first_difference(*original, copy, links_of(*record)); !wrong.empty())
       ring_.violation("M2: in a commit " + wrong);
     count("commits compared");
     co_return Result<void>();
@@ -650,7 +656,7 @@ class Failover {
     std::ignore = co_await former.site.user().call([](FileSystem& files, CallNumber) { return files.sync_all(); });
     CO_TRY(const auto original, co_await former.site.image());
     CO_TRY(const auto copy, co_await side.site.image());
-    if (const auto wrong = swarm::first_difference(original, copy); !wrong.empty())
+    if (const auto wrong = swarm::first_difference(original, copy, links_of(call.ended.record)); !wrong.empty())
       ring_.violation("M3: the state is not final: " + wrong);
     count("final states compared");
     co_return Result<void>();

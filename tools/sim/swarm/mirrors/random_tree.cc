@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <map>
+#include <set>
 #include <vector>
 
 #include "proto/snapshots/tree_view.h"
@@ -23,6 +24,13 @@ struct TreeEntry {
 };
 using Listing = std::map<std::string, TreeEntry>;
 
+/// Returns true if the inode is this directory or one above it, which makes a loop.
+bool is_above(const Listing& all, std::string path, Ino ino) {
+  for (; !path.empty(); path.resize(path.rfind('/')))
+    if (all.at(path).attr.ino() == ino) return true;
+  return all.at("").attr.ino() == ino;
+}
+
 bool is_lost(const Result<wire::Attr>& attr) {
   return attr ? attr->nlink() == 0 : attr.code() == Errc::bad_handle || attr.code() == Errc::not_found;
 }
@@ -40,6 +48,7 @@ awaitable<Result<Listing>> list_tree(FileSystem& files, Ino top, Damage damage =
         auto attr = co_await files.get_attributes(entry.ino);
         if (damage == Damage::expected && is_lost(attr)) continue;
         CO_TRY_VOID(attr);
+        if (damage == Damage::expected && is_above(all, path, entry.ino)) continue;
         all[path + "/" + entry.name] = {{dir.attr.ino(), entry.name}, *std::move(attr)};
       }
     }
@@ -186,6 +195,7 @@ awaitable<Result<void>> clear_flags(FileSystem& files, Ino top) {
 }
 
 awaitable<Result<void>> remove_unreadable(FileSystem& files, Ino top) {
+  std::set<Ino> seen{top};
   for (std::vector dirs{top}; !dirs.empty();) {
     const auto dir = dirs.back();
     dirs.pop_back();
@@ -194,7 +204,7 @@ awaitable<Result<void>> remove_unreadable(FileSystem& files, Ino top) {
       const auto attr = co_await files.get_attributes(entry.ino);
       if (is_lost(attr)) continue;
       if (attr && co_await describe_inode(files, *attr)) {
-        if (is_directory(*attr)) dirs.push_back(entry.ino);
+        if (is_directory(*attr) && seen.insert(entry.ino).second) dirs.push_back(entry.ino);
         continue;
       }
       for (const auto ino : {dir, entry.ino}) std::ignore = co_await files.set_attributes(ino, {.flags = 0});
@@ -220,17 +230,15 @@ awaitable<Result<TreeImage>> read_image(FileSystem& files, Ino top, Damage damag
   co_return image;
 }
 
-std::string first_difference(const TreeImage& original, const TreeImage& copy) {
+std::string first_difference(const TreeImage& original, const TreeImage& copy, Links links) {
   for (const auto& [path, entry] : copy)
     if (!original.contains(path)) return path + " is extra";
   std::map<Ino, std::string> first_wanted, first_found;
   for (const auto& [path, wanted] : original) {
     if (!copy.contains(path)) return path + " is missing";
     const auto& found = copy.at(path);
-    // A recovery may give an inode two names while it counts one. Its copies are then separate.
-    const bool is_linked = !is_directory(wanted.attr) && wanted.attr.nlink() > 1;
-    if ((is_linked ? first_wanted.try_emplace(wanted.origin, path).first->second : path) !=
-        first_found.try_emplace(found.origin, path).first->second)
+    if (links == Links::compared && first_wanted.try_emplace(wanted.origin, path).first->second !=
+                                        first_found.try_emplace(found.origin, path).first->second)
       return path + " has other hard links";
     if (wanted.attributes != found.attributes || wanted.contents != found.contents)
       return fmt::format("{}/ has {}{} instead of {}{}", path, found.attributes, found.contents, wanted.attributes,

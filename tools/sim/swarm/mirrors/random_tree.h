@@ -35,7 +35,8 @@ awaitable<Result<TreeImage>> read_image(FileSystem& files, Ino top, Damage damag
 awaitable<Result<Ino>> snapshot_top(FileSystem& files, Ino dir, std::string name);
 
 /// These return the first difference between two trees, or nothing.
-std::string first_difference(const TreeImage& original, const TreeImage& copy);
+enum class Links : bool { ignored, compared };
+std::string first_difference(const TreeImage& original, const TreeImage& copy, Links links = Links::compared);
 awaitable<Result<std::string>> compare_trees(FileSystem& files, Ino original, Ino copy);
 
 }  // namespace chordfs::swarm
