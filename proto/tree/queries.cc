@@ -468,7 +468,7 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
       return answer;
     case wire::Query::kListSessions:
       if (const auto since = query.list_sessions().superseded_since(); since > 0) {
-        for (const auto session : superseded_sessions(own_arc, records, since)) answer.add_sessions(session);
+        for (const auto session : superseded_sessions(records, since)) answer.add_sessions(session);
         return answer;
       }
       for (auto session : list_sessions(records)) {

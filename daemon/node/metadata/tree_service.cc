@@ -386,6 +386,8 @@ awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Dura
       co_return Error{Errc::bad_message, "only nodes may send this operation"};
   }
   const bool opening = operation.has_open_session(), is_transient = operation.open_session().transient();
+  if (const auto led = opening ? arcs_.find(arc) : nullptr; led && led->raft)
+    operation.mutable_open_session()->set_epoch(led->raft->view().epoch);
   const auto closing = operation.close_session().session();
   CO_TRY(auto answer,
          co_await (operation.has_prepare()   ? prepare(arc, std::move(operation), within)

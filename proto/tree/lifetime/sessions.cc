@@ -149,6 +149,9 @@ void raise_watermark(const OwnArc& own_arc, MutableRecords& records, std::uint64
   for (const auto& key : fences) records.erase(key);
 }
 
+/// A session's number has a time in its lower bits. The arc's recovery epoch fits between that and the arc's bits.
+constexpr int kSessionTimeBits = 42;
+
 std::uint64_t session_number_at(std::int64_t time) {
   return static_cast<std::uint64_t>(time) / 1'000'000;
 }
@@ -187,9 +190,12 @@ wire::Answer open_session(const OwnArc& own_arc, MutableRecords& records, const 
   auto counter = records.get(session_counter_key());
   auto number = (counter ? read_u64(*counter) : 0) + 1;
   // `chordfs recover` may take the counter back, and block identifiers contain the number. Milliseconds since 1970 are
-  // above all numbers that were lost, and fit below the arc's bits.
+  // above all numbers that were lost, unless a clock was ahead before.
+  const auto epoch_max = (1U << (64 - own_arc.map.bits() - kSessionTimeBits)) - 1;
+  const std::uint64_t epoch =
+      supports(level_of(records), feature::kSessionEpochs) ? std::min(operation.epoch(), epoch_max) : 0;
   if (supports(level_of(records), feature::kFinalBlockDeath) && now > 0 && !planted(Defect::block_ids_repeat))
-    number = std::max(number, session_number_at(now));
+    number = std::max(number, (epoch << kSessionTimeBits) + session_number_at(now));
   std::string value;
   append_u64(value, number);
   records.put(session_counter_key(), std::move(value));
@@ -231,15 +237,15 @@ wire::Answer fence_session(const OwnArc& own_arc, MutableRecords& records, const
   return {};
 }
 
-std::vector<std::uint64_t> superseded_sessions(const OwnArc& own_arc, const Records& records, std::int64_t since) {
-  const auto first = own_arc.map.point(own_arc.number).top() + session_number_at(since);
+std::vector<std::uint64_t> superseded_sessions(const Records& records, std::int64_t since) {
+  const auto first = session_number_at(since);
   std::map<std::pair<std::string, std::string>, std::uint64_t> latest;
   std::vector<std::uint64_t> superseded;
   records.scan(open_session_key(0), keys_with_prefix("N").to, [&](std::string_view key, std::string_view name) {
     const auto session = number_in(key);
     const auto earlier =
         std::exchange(latest[{std::string(name), records.get(session_owner_key(session)).value_or("")}], session);
-    if (earlier != 0 && session >= first) superseded.push_back(earlier);
+    if (earlier != 0 && session % (std::uint64_t{1} << kSessionTimeBits) >= first) superseded.push_back(earlier);
     return true;
   });
   return superseded;

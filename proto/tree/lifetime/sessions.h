@@ -53,6 +53,6 @@ wire::ClosedSessions closed_sessions(const OwnArc& own_arc, const Records& recor
 /// are ending.
 std::vector<std::uint64_t> list_sessions(const Records& records);
 /// Returns the open sessions whose name and key a later one has, which was opened at `since` or afterwards.
-std::vector<std::uint64_t> superseded_sessions(const OwnArc& own_arc, const Records& records, std::int64_t since);
+std::vector<std::uint64_t> superseded_sessions(const Records& records, std::int64_t since);
 
 }  // namespace chordfs::tree
