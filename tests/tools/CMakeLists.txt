@@ -1,1 +1,1 @@
-chordfs_folders(sim cli bench)
+chordfs_folders(sim cli mirror bench)

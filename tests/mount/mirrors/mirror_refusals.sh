@@ -88,7 +88,7 @@ wait_until "the round goes on" 120 chordfs mirror sync /copies/data
 same_tree "$a/renamed" "$b/copies/data"
 step "a full secondary keeps its last commit"
 
-mkdir "$b/former"
+mkdir -p "$b/former/team"
 echo shared >"$b/outside"
 ln "$b/outside" "$b/former/linked"
 site_a eval "$(chordfs invite mirror /former 2>/dev/null)"
@@ -96,33 +96,34 @@ site_a chordfs mirror sync /former
 site_a chordfs mirror promote /former --force
 chordfs mirror demote /former
 add_mirror /former
-during_a_round() {
-  chordfs mirror set /former --rate 10K
-  head -c 2M /dev/urandom >"$a/former/$1"
-  chordfs mirror sync /former >"$work/log/slow" 2>&1 &
-  wait_until "the round is under way" 60 test -e "$b/former/$1"
-  "$@"
-  chordfs mirror set /former --rate 0
-  must_fail "a round with a foreign change" wait $!
-  grep 'linked was changed here' "$work/log/slow"
-  chordfs mirror sync /former
-}
-during_a_round tee "$b/outside" <<<stray
-diff -r "$a/former" "$b/former"
-is "the foreign write" "$(cat "$b"/former/.snapshots/diverged-*/linked)" stray
-# The access time that diff has set reaches the primary within a second. It must not hide the next change.
-sleep 2
-during_a_round setfattr -n user.stray "$b/outside"
+fails_saying 'Read-only file system' tee "$b/outside" <<<stray
+fails_saying 'Read-only file system' setfattr -n user.stray "$b/outside"
+chordfs mirror set /former --rate 10K
+head -c 2M /dev/urandom >"$a/former/slow"
+chordfs mirror sync /former >"$work/log/slow" 2>&1 &
+wait_until "the round is under way" 60 test -e "$b/former/slow"
+chordfs quota set /former/team --size 1M
+chordfs mirror set /former --rate 0
+must_fail "a round with a foreign change" wait $!
+grep 'team was changed here' "$work/log/slow"
+chordfs mirror sync /former | contains diverged- || fail "the foreign change is not kept"
 chordfs mirror verify /former
-step "a foreign write during a round is kept, and not committed"
+step "a hard link from outside is read-only too; a foreign change during a round is kept, and not committed"
 
 block=$(find "$work/data/b1/blocks" -type f -size +1000k)
 for file in $block; do dd if=/dev/urandom of="$file" bs=4k seek=10 count=1 conv=notrunc status=none; done
 stop_node b1
 restart_node b1
 fails_saying 'unreadable: large' chordfs mirror verify /copies/data
+chordfs mirror sync /copies/data
+fails_saying DIFFERS chordfs mirror status /copies/data
+fails_saying 'found differences' chordfs mirror promote /copies/data
+ring_differences() { [ "$({ chordfs status --json || true; } | field "j['mirror_differences']")" = "$1" ]; }
+wait_until "the ring's status shows it" 60 ring_differences 1
 chordfs mirror sync /copies/data --full
+chordfs mirror status /copies/data
+wait_until "the ring's status is well again" 60 ring_differences 0
 chordfs mirror verify /copies/data
-step "verify finds a damaged copy, and a full round replaces it"
+step "verify finds a damaged copy, and status shows that until a full round has replaced it"
 no_verify "old snapshots have damaged blocks"
 finish

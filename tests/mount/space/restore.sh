@@ -75,6 +75,20 @@ if root_for "chattr"; then
   chattr +a home/alice/file
   is_refused 'append-only'
   chattr -a home/alice/file
+  # Size and time do not show that an immutable file has changed.
+  mkdir sealed
+  echo 'version 1' >sealed/release
+  seal() { touch -d @1000000000 sealed/release && chattr +i sealed/release; }
+  seal
+  chordfs snapshot sealed good >/dev/null
+  for version in 2 1; do
+    chattr -i sealed/release
+    echo "version $version" >sealed/release
+    seal
+    [ $version = 1 ] || fails_saying 'immutable.*Nothing was changed' chordfs snapshot restore sealed good
+  done
+  chordfs snapshot restore sealed good | contains '0 copied' || fail "an equal immutable file stops the restore"
+  chattr -i sealed/release
 fi
 for _ in once again; do chordfs snapshot restore home good; done
 is "what is there" "$(names home)" "alice alice/file db"

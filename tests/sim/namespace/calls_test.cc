@@ -369,7 +369,7 @@ TEST(LocationXattr, NamesTheArcOfTheInodeAndCountsBlocksBehindAHole) {
   EXPECT_TRUE(location().contains(bed.ring.map().point(1).hex() + " arc 1 node "));
   EXPECT_TRUE(location().contains("blocks: none"));
   const auto handle = Bed::open(bed.far, ino);
-  for (const auto& row : std::map<std::uint64_t, std::string>{{900, "blocks: 1 in"}, {2000, "blocks: at least 1 in"}}) {
+  for (const auto& row : std::map<std::uint64_t, std::string>{{900, "blocks: 1 in"}, {2000, "blocks: 2 in"}}) {
     Bed::run(bed.far, [&](FileSystem& files) {
       return files.write(handle, row.first << 20, Bytes::copy(std::string(100'000, 'x')));
     });

@@ -333,13 +333,21 @@ TEST_F(Holds, EndWithTheirDirectoryAndAreRefusedToARevokedKey) {
   EXPECT_EQ(edit(10, by_mirror(addition(2, 10, "b"))), Errc::not_permitted);
 }
 
-TEST_F(Holds, OneForTheFailbackIsReleasedWithoutItsSnapshot) {
+TEST_F(Holds, OneForTheFailbackIsReleasedByTheFormerPrimaryWithoutItsSnapshot) {
   EXPECT_EQ(edit(10, by_mirror(addition(1, 10, "a"))), Errc::ok);
   take();
   auto promoted = settings();
   promoted.mutable_holds(0)->clear_owner();
+  promoted.mutable_holds(0)->set_former_owner(77);
   records.put(ring_settings_key(), serialize(promoted));
-  EXPECT_EQ(edit(10, by_mirror(removal_of_first(), "other")), Errc::ok);
+  EXPECT_EQ(edit(10, by_mirror(removal_of_first(), "")), Errc::not_permitted);
+  auto release = by_mirror(removal_of_first(), "other");
+  EXPECT_EQ(edit(10, release), Errc::ok) << "a worker of version 0.4 must go on";
+  release.mutable_holder()->set_former_owner(76);
+  EXPECT_EQ(edit(10, release), Errc::not_permitted);
+  EXPECT_EQ(settings().holds_size(), 1);
+  release.mutable_holder()->set_former_owner(77);
+  EXPECT_EQ(edit(10, release), Errc::ok);
   EXPECT_EQ(settings().holds_size(), 0);
   EXPECT_EQ(list(10).size(), 1);
 }

@@ -1,0 +1,83 @@
+#!/usr/bin/env bash
+# A mirror's life cycle: what a round costs, a demotion with a frozen mount, keys and options across a switch-over, inner
+# snapshots, and a primary that `chordfs recover` takes back in time.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+# shellcheck source=tests/mount/lib/sites_lib.sh
+. "$here/lib/sites_lib.sh"
+
+arcs=4
+start_sites 2 3
+valid_mirror_keys() { chordfs keys --json | field "sum(m['name'].startswith('mirror.') and not m['revoked'] for m in j['members'])"; }
+requests() { sync_cost /p >/dev/null && last_requests; }
+
+deep=$(printf 'd/%.0s' {1..200})
+mkdir -p "$a/private/inside" "$a/scratch" "$a/p/home/anna" "$a/p/$deep"
+chmod 700 "$a/private"
+add_mirror /private/inside 2>&1 | contains '/private keeps users out' || fail "nothing warns that the copy is more open"
+chordfs mirror rm /private/inside
+is "valid keys after rm" "$(site_a valid_mirror_keys)" 0
+
+add_mirror /p --every 1d --keep 7 --rate 90M
+chordfs mirror sync /p
+idle=$(requests)
+mkdir -p "$a"/scratch/{1..10}/{1..50}
+requests >/dev/null
+touch "$a"/scratch/{1..10}/{1..50}/file
+is_below "requests after changes in 500 directories outside" "$(requests)" $((2 * idle))
+echo deep >"$a/p/$deep/file"
+is_below "requests for a change 200 levels down" "$(requests)" $((2 * idle))
+is "the deep file" "$(cat "$b/p/.snapshots/latest/$deep/file")" deep
+
+site_a chordfs snapshot /p/home/anna before-leaving
+site_a mount_ring frozen a1
+exec 7>>"$(at frozen)/p/log"
+echo dirty >&7
+kill -s STOP "$(server_of frozen)"
+fails_saying "Not answering: .*$(at frozen)" site_a chordfs mirror demote /p
+fails_saying 'not demoted' chordfs mirror promote /p
+site_a chordfs mirror demote /p --force | contains "$(at frozen)" || fail "a forced demotion does not name the mount"
+kill -s CONT "$(server_of frozen)"
+site_a chordfs mirror demote /p
+exec 7>&-
+chordfs mirror promote /p | contains 'final state' || fail "the state is not called final"
+is "what the frozen mount had written" "$(cat "$b/p/log")" dirty
+is "valid keys after the promotion" "$(site_a valid_mirror_keys)" 0
+is "key files at the new primary" "$(find "$work/keys/mirrors" -name '*.pem')" ''
+unmount_ring frozen
+step "a demotion waits for a frozen mount, or names it"
+
+site_a eval "$(chordfs invite mirror /p 2>/dev/null)"
+site_a mirror_is /p keep 7 || fail "the new secondary has not taken over the options"
+rmdir "$b/p/home/anna"
+site_a chordfs mirror sync /p
+test -d "$a"/.chordfs-removed/anna-*/.snapshots/before-leaving || fail "the removed directory's snapshot is gone"
+chordfs mirror demote /p
+site_a chordfs mirror promote /p
+add_mirror /p
+is "the options after two switch-overs" "$(mirror_field /p every_seconds) $(mirror_field /p keep) $(mirror_field /p rate)" "86400 7 94371840"
+step "options and inner snapshots outlast a switch-over"
+
+site_a chordfs snapshot /p earlier
+chordfs mirror set /p --keep 1
+chordfs mirror sync /p
+site_a wait_whole a1
+site_a stop_node a1
+echo precious >"$a/p/thesis"
+chordfs mirror sync /p
+unmount_ring a
+for name in a2 a3; do kill_node $name; done
+site_a restart_node a1
+recovers() { site_a chordfs recover "$(peer a2)" "$(peer a3)" --yes >"$work/log/recover" 2>&1; }
+wait_until "the primary is recovered" 120 recovers
+grep Mirrors "$work/log/recover"
+site_a mount_ring a a1
+[ ! -e "$a/p/thesis" ] || fail "the primary has not gone back in time"
+echo later >"$a/p/later"
+for _ in 1 2 3; do chordfs mirror sync /p; done
+same_tree "$a/p" "$b/p/.snapshots/latest/"
+is "the file that only the mirror has" "$(cat "$b/p/.snapshots/$(mirror_field /p kept | tr -d "[]'")/thesis")" precious
+fails_saying 'may be incomplete' site_a chordfs snapshot diff /p earlier
+step "after a recovery of the primary, the copy is exact, and the newer state is kept"
+no_verify "two nodes are lost on purpose"
+finish
