@@ -243,6 +243,15 @@ awaitable<void> Coherence::give_back(Recall recall) {
 awaitable<Result<void>> Coherence::drain() {
   while (!started_) co_await starts_.wait();
   core_.ancestors.forget();
+  std::vector<std::shared_ptr<InodeState>> written;
+  for (const auto& [ino, inode] : core_.inodes.all())
+    if (inode->write_handles > 0) written.push_back(inode);
+  for (const auto& inode : written) {
+    const auto writable = co_await core_.ancestors.check_writable(inode->attr);
+    if (writable.code() != Errc::read_only) CO_TRY_VOID(writable);
+    if (!writable) co_await core_.drop_pages(inode->ino);
+    inode->is_drained = !writable;
+  }
   co_await core_.changes.wait_for_earlier();
   co_return co_await sync_all();
 }

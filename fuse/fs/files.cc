@@ -268,7 +268,7 @@ bool Files::has_write_limits() const {
 }
 
 awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,
-                                                std::uint64_t bytes, CallNumber call) {
+                                                std::uint64_t bytes, CallNumber call, Source source) {
   if (inode->read_only) co_return Error{Errc::read_only, "a snapshot cannot be changed"};
   // Another mount may have cleared the flag, and nothing else would tell a handle whose writes are all refused.
   if (inode->attr.flags() & kFlagImmutable) CO_TRY_VOID(co_await coherence_.refresh(inode));
@@ -278,7 +278,9 @@ awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inod
   if (const auto& taken = inode->written.all();
       call != 0 && core_.memos.generation() > 0 && !taken.empty() && taken.back().head().call() == call)
     co_return Quotas::Charge();
-  CO_TRY_VOID(co_await core_.ancestors.check_writable(inode->attr));
+  // The program has changed a mapped page earlier, and could not be told. An earlier worker may have drained the file.
+  if (source != Source::mapping || inode->is_drained || core_.memos.generation() > 0)
+    CO_TRY_VOID(co_await core_.ancestors.check_writable(inode->attr));
   co_return co_await quotas_.charge_bytes(std::move(inode), offset, bytes);
 }
 
@@ -308,7 +310,7 @@ awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes 
     if (mapped) core_.mapped.end(*mapped);
   });
   const auto ready = co_await usable(handle);
-  const auto charged = ready ? co_await charge(file->inode, offset, bytes.size(), call) : ready.error();
+  const auto charged = ready ? co_await charge(file->inode, offset, bytes.size(), call, source) : ready.error();
   auto done = charged ? co_await writes_.write(file, offset, std::move(bytes), call, source, changes) : charged.error();
   // No program hears this error, and an unlock must not pass the file on as if it had these bytes.
   if (!done && source == Source::mapping) core_.errors.record(*file->inode, done.error());
@@ -329,7 +331,7 @@ awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Byt
       (paid.mapped().bytes != bytes.size() + known_rest || !file->inode->appending.expects_rest(core_.runtime().now())))
     paid = {};
   auto charged = paid ? Result<Quotas::Charge>(std::move(paid.mapped().charge))
-                      : co_await charge(file->inode, std::nullopt, bytes.size() + known_rest, call);
+                      : co_await charge(file->inode, std::nullopt, bytes.size() + known_rest, call, source);
   auto done = charged ? co_await writes_.append(file, expected, std::move(bytes), rest, call, source) : charged.error();
   if (done && known_rest > 0 && is_open(handle)) prepaid_.try_emplace(handle, std::move(*charged), known_rest);
   // The kernel sends no further part. After an abandoned call, the next write(2) may have begun.

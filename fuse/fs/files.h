@@ -75,7 +75,7 @@ class Files {
                                               Destination to);
   /// Before a write. `offset`: nothing if it appends.
   awaitable<Result<Quotas::Charge>> charge(std::shared_ptr<InodeState> inode, std::optional<std::uint64_t> offset,
-                                           std::uint64_t bytes, CallNumber call);
+                                           std::uint64_t bytes, CallNumber call, Source source);
   std::shared_ptr<InodeState> acquire(Ino ino);
   /// A handle of this inode is closed. With the last one the state leaves the table.
   void let_go(const std::shared_ptr<InodeState>& inode);

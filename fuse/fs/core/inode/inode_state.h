@@ -30,6 +30,8 @@ struct InodeState {
   bool read_only = false;  ///< The inode is in a snapshot, so it never changes and takes no locks.
   int handles = 0;         ///< Files counts them.
   int write_handles = 0;
+  /// A drain has written back its mapped pages and found it read-only. Until then these pages are not refused.
+  bool is_drained = false;
   int closing_handles = 0;  ///< These are being released, and no longer try to store dirty data.
   bool is_executed = false;
   bool is_inherited = false;  ///< No call has used it since an earlier worker did.
