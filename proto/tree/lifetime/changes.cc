@@ -21,6 +21,12 @@ wire::QueryAnswer unknown_changes() {
   answer.set_context("the changes since this snapshot are not indexed");
   return answer;
 }
+
+/// Reading a file changes its record, and so does each change of the usage below a directory.
+bool is_same_but_for_atime(wire::Attr before, const wire::Attr& after) {
+  before.set_atime(after.atime());
+  return before.SerializeAsString() == after.SerializeAsString();
+}
 }  // namespace
 
 wire::QueryAnswer list_changes(const Records& records, const wire::ListChanges& query) {
@@ -40,7 +46,7 @@ wire::QueryAnswer list_changes(const Records& records, const wire::ListChanges& 
   }
 
   wire::QueryAnswer answer;
-  const RecordsAt later(records, to);
+  const RecordsAt earlier(records, query.from()), later(records, to);
   std::size_t done = 0;
   for (; done < pins.size() && std::cmp_less(answer.names_size(), kChangesPerPage); ++done) {
     answer.set_go_on_from(pins[done]);
@@ -53,6 +59,8 @@ wire::QueryAnswer list_changes(const Records& records, const wire::ListChanges& 
     wire::Inode inode;
     if (!key.starts_with('I') || number_in(key) == kRootIno || !load_inode(later, number_in(key), inode)) continue;
     const auto& attr = inode.attr();
+    if (wire::Inode before; load_inode(earlier, attr.ino(), before) && is_same_but_for_atime(before.attr(), attr))
+      continue;
     auto names = names_of(later, attr);
     if (names.size() < (attr.type() == wire::FILE_DIRECTORY ? std::min(attr.nlink(), 1U) : attr.nlink()))
       return unknown_changes();
