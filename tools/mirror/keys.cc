@@ -1,5 +1,6 @@
 #include "tools/mirror/keys.h"
 
+#include <string>
 #include <utility>
 
 #include "proto/client/whole_ring.h"
@@ -20,9 +21,14 @@ awaitable<Result<void>> change_own_key(RingClient& source, const wire::Mirror& m
 }
 }  // namespace
 
-awaitable<Result<void>> register_key(RingClient& source, const wire::Mirror& mirror) {
-  auto done = co_await change_own_key(source, mirror, false);
-  co_return done.code() == Errc::not_supported ? Result<void>() : done;
+awaitable<Result<bool>> register_key(RingClient& source, const wire::Mirror& mirror) {
+  const auto done = co_await change_own_key(source, mirror, false);
+  if (done.code() != Errc::not_supported) CO_TRY_VOID(done);
+  co_return done.has_value();
+}
+
+std::uint64_t digest_of_owner(std::uint64_t owner) {
+  return Id::hash(std::to_string(owner)).top();
 }
 
 awaitable<Result<void>> retire_keys(RingClient& source, const wire::Mirror& mirror) {

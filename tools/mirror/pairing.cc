@@ -21,7 +21,7 @@ namespace chordfs::mirror {
 
 namespace {
 constexpr std::uint64_t kEverySecondsDefault = 300;
-constexpr std::uint32_t kKeepDefault = 48;
+constexpr std::uint32_t kKeepDefault = 48, kSearchByOthers = 0011;
 
 awaitable<Result<bool>> is_empty(Client& client, Ino dir, std::uint64_t cut) {
   TreeView view(client, dir, cut);
@@ -31,6 +31,34 @@ awaitable<Result<bool>> is_empty(Client& client, Ino dir, std::uint64_t cut) {
     after = page.next;
   }
   co_return true;
+}
+
+/// Returns the directories above this one that some user may be unable to enter.
+awaitable<Result<std::vector<wire::Attr>>> closed_ancestors(Client& client, Ino dir) {
+  std::vector<wire::Attr> closed;
+  CO_TRY(auto attr, co_await live_directory(client, dir));
+  for (int level = 0; attr.ino() != kRootIno && attr.ino() != 0 && level < kLevelsMax; ++level) {
+    CO_TRY(attr, co_await live_directory(client, attr.parent()));
+    if (attr.ino() != 0 && ((attr.mode() & kSearchByOthers) != kSearchByOthers || attr.acl())) closed.push_back(attr);
+  }
+  co_return closed;
+}
+
+/// Returns true if nobody but root passes `here` who does not pass `there`.
+bool keeps_out_as_many(const wire::Attr& here, const wire::Attr& there) {
+  if ((here.mode() & kSearchByOthers) == 0 && (here.uid() == 0 || here.uid() == there.uid())) return true;
+  return !here.acl() && !there.acl() && here.uid() == there.uid() && here.gid() == there.gid() &&
+         (here.mode() & ~there.mode() & kSearchByOthers) == 0;
+}
+
+/// Returns the path of a directory above the source that has no counterpart here, or nothing.
+awaitable<Result<std::string>> find_closed_above(Client& client, Client& source, const wire::Mirror& mirror) {
+  CO_TRY(const auto ours, co_await closed_ancestors(client, mirror.dir()));
+  CO_TRY(const auto theirs, co_await closed_ancestors(source, mirror.source().dir()));
+  for (const auto& there : theirs)
+    if (std::ranges::none_of(ours, [&](const auto& here) { return keeps_out_as_many(here, there); }))
+      co_return (co_await known_path(source, there.ino())).value_or("a directory above it");
+  co_return std::string();
 }
 
 /// A NewSecondary makes the record of a directory that is none yet, from what both rings remember.
@@ -55,8 +83,10 @@ class NewSecondary {
     CO_TRY_VOID(co_await find_common_snapshot());
     CO_TRY_VOID(co_await begin_demotion(site_, dir_, mirror_.path(), Command::add));
     if (!mirror_.has_base()) CO_TRY_VOID(co_await take_first_base());
+    CO_TRY(const auto closed_above, co_await find_closed_above(client_, source_, mirror_));
+    mirror_.set_paused(!closed_above.empty() && !has_commit(mirror_) && diverged_.empty());
 
-    const auto former_owner = owner_of_former_secondary();
+    CO_TRY(const auto former_owner, co_await owner_of_former_secondary());
     if (former_owner != 0) CO_TRY_VOID(co_await revoke_keys_of(client_, dir_, former_owner));
     CO_TRY_VOID(co_await edit_settings(client_, [&](wire::RingSettings& settings) -> Result<void> {
       auto* there = mutable_mirror(settings, dir_);
@@ -69,7 +99,7 @@ class NewSecondary {
       });
       return {};
     }));
-    co_return Added{.record = mirror_, .is_new = true, .diverged = diverged_};
+    co_return Added{.record = mirror_, .is_new = true, .diverged = diverged_, .closed_above = closed_above};
   }
 
  private:
@@ -154,10 +184,14 @@ class NewSecondary {
   }
 
   /// Returns the owner of the holds that the source has here from its time as the secondary, or 0.
-  std::uint64_t owner_of_former_secondary() const {
-    if (mirror_.failback_owner() != 0 || !fails_back()) return mirror_.failback_owner();
-    const auto* hold = find_hold(own_, source_former_->committed().snapshot().id());
-    return hold != nullptr ? hold->owner() : 0;
+  awaitable<Result<std::uint64_t>> owner_of_former_secondary() {
+    if (!fails_back() || source_former_->owner_digest() == 0) co_return mirror_.failback_owner();
+    std::set<std::uint64_t> owners;
+    for (const auto& hold : own_.holds()) owners.insert(hold.owner());
+    CO_TRY(const auto all, co_await list_members(client_));
+    for (const auto& member : all.members) owners.insert(member.mirror_owner());
+    const auto found = std::ranges::find(owners, source_former_->owner_digest(), digest_of_owner);
+    co_return found != owners.end() ? *found : 0;
   }
 
   Site& site_;
@@ -181,17 +215,7 @@ void Options::apply_to(wire::Mirror& mirror) const {
 awaitable<Result<void>> check_target(Site& site, Ino dir, bool is_parent) {
   CO_TRY_VOID(co_await require_feature(site.client, feature::kMirrors));
   CO_TRY(const auto settings, co_await read_settings(site.client));
-  std::set<Ino> others;
-  for (const auto& mirror : settings.mirrors()) others.insert(mirror.dir());
-  for (const auto& hold : settings.holds()) others.insert(hold.snapshot().dir());
-  if (!is_parent) others.erase(dir);
-  for (const auto other : others) {
-    CO_TRY(const bool is_nested, co_await (is_parent ? lies_within : overlap)(site.client, dir, other));
-    if (is_nested)
-      co_return Error{Errc::invalid,
-                      fmt::format("mirrors cannot be nested, and {} is part of one: choose a directory outside of it",
-                                  printable((co_await known_path(site.client, other)).value_or("another directory")))};
-  }
+  CO_TRY_VOID(co_await check_not_nested(site.client, settings, dir, is_parent));
   if (is_parent || find_mirror(settings, dir) != nullptr) co_return Result<void>();
   CO_TRY(const bool is_unused, co_await is_empty(site.client, dir, 0));
   if (is_unused) co_return Result<void>();
@@ -229,17 +253,6 @@ awaitable<Result<Added>> add(Site& site, RingClient& source, Pairing pairing) {
          }));
   CO_TRY_VOID(co_await register_key(source, record));
   co_return Added{.record = std::move(record)};
-}
-
-awaitable<Result<std::optional<std::string>>> closed_ancestor(Client& client, Ino dir) {
-  constexpr std::uint32_t kSearchByAll = 0011;
-  CO_TRY(auto attr, co_await live_directory(client, dir));
-  for (int level = 0; attr.ino() != kRootIno && attr.ino() != 0 && level < kLevelsMax; ++level) {
-    CO_TRY(attr, co_await live_directory(client, attr.parent()));
-    if (attr.ino() != 0 && (attr.mode() & kSearchByAll) != kSearchByAll)
-      co_return (co_await known_path(client, attr.ino())).value_or("a directory above it");
-  }
-  co_return std::optional<std::string>();
 }
 
 }  // namespace chordfs::mirror

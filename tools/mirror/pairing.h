@@ -33,12 +33,11 @@ struct Added {
   wire::Mirror record;
   bool is_new = false;
   std::string diverged = {};  ///< There was no common snapshot, so this one keeps what the directory had.
+  /// This directory above the source keeps users out, and none does so here. A mirror without a commit begins paused.
+  std::string closed_above = {};
 };
 /// The directory must be empty, or be demoted and have been paired with the source before. If it mirrors that source
 /// already, it gets the new options.
 awaitable<Result<Added>> add(Site& site, RingClient& source, Pairing pairing);
-
-/// Returns the path of a directory above this one that other users cannot enter, or nothing.
-awaitable<Result<std::optional<std::string>>> closed_ancestor(Client& client, Ino dir);
 
 }  // namespace chordfs::mirror

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <ranges>
+#include <set>
 #include <utility>
 
 #include "proto/base/text/printable.h"
@@ -128,6 +129,7 @@ awaitable<Result<void>> evict_session(RingClient& client, std::uint64_t session)
   co_return Result<void>();
 }
 
+namespace {
 awaitable<Result<bool>> lies_within(Client& client, Ino dir, Ino top) {
   for (int level = 0; dir != top && dir != 0 && dir != kRootIno && level < kLevelsMax; ++level) {
     CO_TRY(const auto attr, co_await live_directory(client, dir));
@@ -136,9 +138,26 @@ awaitable<Result<bool>> lies_within(Client& client, Ino dir, Ino top) {
   co_return dir == top;
 }
 
+/// Returns true if one directory is the other, or lies below it.
 awaitable<Result<bool>> overlap(Client& client, Ino one, Ino other) {
   CO_TRY(const bool is_below, co_await lies_within(client, one, other));
   co_return is_below ? true : co_await lies_within(client, other, one);
+}
+}  // namespace
+
+awaitable<Result<void>> check_not_nested(Client& client, const wire::RingSettings& settings, Ino dir, bool is_parent) {
+  std::set<Ino> others;
+  for (const auto& mirror : settings.mirrors()) others.insert(mirror.dir());
+  for (const auto& hold : settings.holds()) others.insert(hold.snapshot().dir());
+  if (!is_parent) others.erase(dir);
+  for (const auto other : others) {
+    CO_TRY(const bool is_nested, co_await (is_parent ? lies_within : overlap)(client, dir, other));
+    if (is_nested)
+      co_return Error{Errc::invalid,
+                      fmt::format("mirrors cannot be nested, and {} is part of one: choose a directory outside of it",
+                                  printable((co_await known_path(client, other)).value_or("another directory")))};
+  }
+  co_return Result<void>();
 }
 
 awaitable<Result<void>> check_source(Client& client, const wire::RingSettings& settings, Ino dir) {
@@ -149,8 +168,9 @@ awaitable<Result<void>> check_source(Client& client, const wire::RingSettings& s
     if (other.state() != wire::Mirror::SECONDARY) continue;
     CO_TRY(const bool is_nested, co_await overlap(client, dir, other.dir()));
     if (is_nested)
-      co_return Error{Errc::invalid, fmt::format("mirrors cannot be nested, and {} is itself a mirror of {}",
-                                                 printable(other.path()), printable(other.source().via()))};
+      co_return Error{Errc::invalid,
+                      fmt::format("mirrors cannot be nested, and {} is itself a mirror of {}: mirror that instead",
+                                  printable(other.path()), printable(other.source().via()))};
   }
   co_return Result<void>();
 }

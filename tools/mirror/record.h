@@ -45,9 +45,9 @@ awaitable<Result<void>> evict_session(RingClient& client, std::uint64_t session)
 
 /// Returns empty attributes for a directory that was removed.
 awaitable<Result<wire::Attr>> live_directory(Client& client, Ino dir);
-awaitable<Result<bool>> lies_within(Client& client, Ino dir, Ino top);
-/// Returns true if one directory is the other, or lies below it.
-awaitable<Result<bool>> overlap(Client& client, Ino one, Ino other);
+/// Fails if the directory, or with `is_parent` a new one in it, overlaps with another one that has a role.
+awaitable<Result<void>> check_not_nested(Client& client, const wire::RingSettings& settings, Ino dir,
+                                         bool is_parent = false);
 /// Fails unless a snapshot of the directory would be consistent: no secondary may overlap with it.
 awaitable<Result<void>> check_source(Client& client, const wire::RingSettings& settings, Ino dir);
 /// Returns the same error, which says that it is the primary's.

@@ -18,6 +18,7 @@ namespace chordfs::mirror {
 
 namespace {
 constexpr std::size_t kNamedMountsMax = 20;
+using Names = google::protobuf::RepeatedPtrField<std::string>;
 
 Error not_drained(const Undrained& mounts) {
   const auto list = [](const std::vector<std::string>& names, std::string_view what) {
@@ -47,7 +48,7 @@ Result<void> check_verdict(const wire::Mirror& mirror) {
 }
 
 /// Afterwards no round begins any more.
-awaitable<Result<void>> end_secondary(Site& site, Ino dir, Command command) {
+awaitable<Result<void>> end_secondary(Site& site, Ino dir, Command command, const Names& unflushed) {
   CO_TRY(const auto quotas, co_await list_quotas(site.client));
   co_return co_await edit_settings(site.client, [&](wire::RingSettings& settings) -> Result<void> {
     auto* mirror = mutable_mirror(settings, dir);
@@ -64,6 +65,11 @@ awaitable<Result<void>> end_secondary(Site& site, Ino dir, Command command) {
       hold.set_former_owner(owner_of_holds(mirror->secret()));
     }
     mirror->set_state(wire::Mirror::PROMOTING);
+    mirror->set_ending(command == Command::rm        ? wire::Mirror::REMOVED
+                       : command == Command::promote ? wire::Mirror::PROMOTED
+                                                     : wire::Mirror::PROMOTED_BY_FORCE);
+    *mirror->mutable_unflushed() = unflushed;
+    mirror->set_owner_digest(digest_of_owner(owner_of_holds(mirror->secret())));
     remember_former(settings, *mirror);
     if (!quotas.empty()) settings.set_quotas(true);
     return {};
@@ -84,19 +90,20 @@ awaitable<void> leave_source(Site& site, const wire::RingSettings& settings, Com
   const bool shares_key = std::ranges::any_of(settings.mirrors(), [&](const wire::Mirror& other) {
     return other.state() == wire::Mirror::SECONDARY && is_same_source(other.source(), record.source());
   });
-  if (shares_key && command != Command::rm) co_return;
-  bool are_released = command != Command::rm;
+  const Error key_in_use{Errc::busy, "another mirror of the same source needs the key"};
+  bool are_released = command != Command::rm && record.ending() != wire::Mirror::REMOVED;
   ended.keys = co_await site.primaries.connect(record, [&](RingClient& source) -> awaitable<Result<void>> {
     if (!are_released) CO_TRY_VOID(co_await release_holds(source, record));
     are_released = true;
-    co_return shares_key ? Result<void>() : co_await retire_keys(source, record);
+    co_return shares_key ? key_in_use : co_await retire_keys(source, record);
   });
   if (!are_released) ended.holds = ended.keys;
   if (!shares_key) site.primaries.delete_key(record);
 }
 
 /// Leads from `demoting`, `demoted` or `promoting` to a writable directory.
-awaitable<Result<void>> make_writable(Site& site, Ino dir, Command command, Ended& ended) {
+awaitable<Result<Ended>> make_writable(Site& site, Ino dir, Command command) {
+  Ended ended;
   // A secondary must not take the directory for demoted from here on.
   CO_TRY_VOID(co_await edit_settings(site.client, [&](wire::RingSettings& settings) -> Result<void> {
     auto* mirror = mutable_mirror(settings, dir);
@@ -118,30 +125,30 @@ awaitable<Result<void>> make_writable(Site& site, Ino dir, Command command, Ende
     return {};
   }));
   co_await site.client.runtime().sleep(std::max<Duration>(writable_at - site.client.runtime().now(), {}));
-  co_return Result<void>();
+  co_return ended;
 }
 
 /// Makes the service give way, and runs the work as the secondary's last worker.
 awaitable<Result<void>> run_last(Site& site, Worker& worker, Ino dir, Command command,
-                                 std::function<awaitable<Result<void>>()> work) {
+                                 std::function<awaitable<Result<void>>()> work, const Names& unflushed = {}) {
   CO_TRY_VOID(co_await set_paused(site.client, dir, true));
   co_return co_await worker.run([&]() -> awaitable<Result<void>> {
     CO_TRY_VOID(co_await work());
-    co_return co_await end_secondary(site, dir, command);
+    co_return co_await end_secondary(site, dir, command, unflushed);
   });
 }
 
-awaitable<Result<void>> take_over(Site& site, Worker& worker, const wire::Mirror& mirror, Ended& ended) {
+awaitable<Result<void>> take_over(Site& site, Worker& worker, const wire::Mirror& mirror) {
   CO_TRY_VOID(check_verdict(mirror));
   co_return co_await site.primaries.connect(mirror, [&](RingClient& source) -> awaitable<Result<void>> {
     CO_TRY(const auto before, co_await check_demoted(source, mirror));
-    ended.unflushed.assign(before.unflushed().begin(), before.unflushed().end());
-    co_return co_await run_last(site, worker, mirror.dir(), Command::promote, [&]() -> awaitable<Result<void>> {
+    const auto fetch_final_state = [&]() -> awaitable<Result<void>> {
       CO_TRY_VOID(co_await worker.sync(source));
       CO_TRY(const auto after, co_await check_demoted(source, mirror));
       if (after.demotion() == before.demotion()) co_return Result<void>();
       co_return Error{Errc::busy, "the primary was writable in between: run the command again"};
-    });
+    };
+    co_return co_await run_last(site, worker, mirror.dir(), Command::promote, fetch_final_state, before.unflushed());
   });
 }
 }  // namespace
@@ -169,6 +176,8 @@ awaitable<Result<void>> begin_demotion(Site& site, Ino dir, std::string path, Co
 
 awaitable<Result<std::vector<std::string>>> demote(Site& site, Ino dir, std::string path, Force force,
                                                    std::function<void(const Undrained&)> on_waiting) {
+  CO_TRY(const auto before, co_await read_settings(site.client));
+  if (state_of(before, dir) == State::ordinary) CO_TRY_VOID(co_await check_not_nested(site.client, before, dir));
   CO_TRY_VOID(co_await begin_demotion(site, dir, std::move(path),
                                       force == Force::yes ? Command::demote_force : Command::demote));
   CO_TRY(const auto begun, co_await read_settings(site.client));
@@ -196,27 +205,30 @@ awaitable<Result<Ended>> promote(Site& site, Worker& worker, Ino dir, Force forc
   CO_TRY(const auto settings, co_await read_settings(site.client));
   CO_TRY_VOID(check_allowed(settings, dir, command));
   const auto& mirror = *find_mirror(settings, dir);
-  Ended ended{.was_secondary = mirror.state() == wire::Mirror::SECONDARY};
-  if (ended.was_secondary && force == Force::no) CO_TRY_VOID(co_await take_over(site, worker, mirror, ended));
-  if (ended.was_secondary && force == Force::yes) {
+  const bool is_secondary = mirror.state() == wire::Mirror::SECONDARY;
+  if (is_secondary && force == Force::no) CO_TRY_VOID(co_await take_over(site, worker, mirror));
+  if (is_secondary && force == Force::yes) {
+    if (!has_commit(mirror) && mirror.is_recovered())
+      co_return Error{
+          Errc::not_permitted,
+          "this ring was recovered during a round. chordfs mirror rm makes the directory writable as it is, "
+          "and chordfs snapshot restore then brings back an earlier commit"};
     if (!has_commit(mirror))
       co_return Error{Errc::not_permitted, "its first copy is not complete. chordfs mirror rm keeps what has arrived"};
     CO_TRY_VOID(co_await run_last(site, worker, dir, command, [&] { return worker.roll_back(); }));
   }
-  CO_TRY_VOID(co_await make_writable(site, dir, command, ended));
-  co_return ended;
+  co_return co_await make_writable(site, dir, command);
 }
 
 awaitable<Result<Ended>> remove(Site& site, Worker& worker, Ino dir, Force force) {
   CO_TRY(const auto settings, co_await read_settings(site.client));
   CO_TRY_VOID(check_allowed(settings, dir, Command::rm));
-  Ended ended{.was_secondary = state_of(settings, dir) == State::secondary};
-  if (ended.was_secondary)
+  if (state_of(settings, dir) == State::secondary)
     CO_TRY_VOID(co_await run_last(site, worker, dir, Command::rm, [&]() -> awaitable<Result<void>> {
       // An incomplete first copy may be all that is left of the primary.
       co_return force == Force::no&& has_commit(worker.record()) ? co_await worker.roll_back() : Result<void>();
     }));
-  CO_TRY_VOID(co_await make_writable(site, dir, Command::rm, ended));
+  CO_TRY(auto ended, co_await make_writable(site, dir, Command::rm));
   if (const auto& record = ended.record; !has_commit(record) && is_removable(record, record.base()))
     CO_TRY_VOID(co_await remove_snapshot(site.client, record.base()));
   co_return ended;

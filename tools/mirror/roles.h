@@ -22,9 +22,7 @@ awaitable<Result<std::vector<std::string>>> demote(Site& site, Ino dir, std::str
 /// This is how a directory has become writable.
 struct Ended {
   wire::Mirror record;                 ///< It has no source if the directory was only demoted.
-  bool was_secondary = false;          ///< Otherwise a demotion was undone, or an interrupted command finished.
-  std::vector<std::string> unflushed;  ///< The primary was demoted without these mounts.
-  Result<void> holds, keys;            ///< These say whether the source has dropped the mirror's holds and keys.
+  Result<void> holds = {}, keys = {};  ///< These say whether the source has dropped the mirror's holds and keys.
 };
 /// Fetches the final state of the demoted primary. With force, the directory returns to the last commit instead.
 awaitable<Result<Ended>> promote(Site& site, Worker& worker, Ino dir, Force force);

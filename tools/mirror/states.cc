@@ -16,6 +16,8 @@ struct Refusal {
 };
 
 constexpr Refusal kNoMirror{Errc::not_found, "it is not a mirror of another ring: see chordfs mirror status"};
+constexpr Refusal kWritable{Errc::not_found,
+                            "it is not a mirror of another ring, and is writable already: see chordfs mirror status"};
 constexpr Refusal kNoPrimary{Errc::not_found,
                              "no other ring mirrors this directory: see chordfs mirror status. If this ring has lost "
                              "track of its secondary, use --force"};
@@ -41,8 +43,8 @@ constexpr std::array<Row, kCommandNames.size()> kTransitions{
     kOnlySecondary,                                                          // verify
     Row{kNoPrimary, demoted,   demoted,   demoted,   kReadOnly, demoted},    // demote
     Row{demoted,    demoted,   demoted,   demoted,   kReadOnly, demoted},    // demote --force
-    Row{kNoMirror,  kNoMirror, kDemoted,  kDemoted,  primary,   primary},    // promote
-    Row{kNoMirror,  kNoMirror, primary,   primary,   primary,   primary},    // promote --force
+    Row{kWritable,  kWritable, kDemoted,  kDemoted,  primary,   primary},    // promote
+    Row{kWritable,  kWritable, primary,   primary,   primary,   primary},    // promote --force
     Row{kNoMirror,  kNoMirror, kNoMirror, kNoMirror, ordinary,  ordinary},   // rm
     Row{kNoHold,    primary,   demoting,  demoted,   secondary, promoting},  // release
 };

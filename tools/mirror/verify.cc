@@ -11,6 +11,10 @@
 namespace chordfs::mirror {
 
 namespace {
+bool is_unreadable(Errc code) {
+  return code == Errc::corrupt || code == Errc::no_block;
+}
+
 /// The copy is the left side, and the source the right one.
 class Comparison {
  public:
@@ -59,20 +63,26 @@ class Comparison {
         co_return Result<void>();
     }
     if (original.type() != wire::FILE_REGULAR || copy.size() != original.size()) co_return Result<void>();
+    bool is_copy_unreadable = false;
     const auto difference = co_await differing_contents({copy_, copy}, {original_, original},
-                                                        std::bind_front(&Comparison::compare_bytes, this));
-    if (!expect(difference.code() != Errc::corrupt && difference.code() != Errc::no_block, "unreadable"))
+                                                        [&](const wire::Extent& ours, const wire::Extent& theirs) {
+                                                          return compare_bytes(ours, theirs, is_copy_unreadable);
+                                                        });
+    if (!expect(!is_unreadable(difference.code()), is_copy_unreadable ? "unreadable" : kUnreadableAtPrimary))
       co_return Result<void>();
     CO_TRY_VOID(difference);
     expect(difference->empty(), *difference);
     co_return Result<void>();
   }
 
-  awaitable<Result<bool>> compare_bytes(const wire::Extent& copy, const wire::Extent& original) {
+  awaitable<Result<bool>> compare_bytes(const wire::Extent& copy, const wire::Extent& original,
+                                        bool& is_copy_unreadable) {
     const auto reservation = co_await transfer_.reserve(2 * copy.length());
+    const auto left = co_await local_.read(client_, copy);
+    is_copy_unreadable = is_copy_unreadable || is_unreadable(left.code());
+    CO_TRY_VOID(left);
     CO_TRY(const auto right, co_await transfer_.read(source_, original));
-    CO_TRY(const auto left, co_await local_.read(client_, copy));
-    co_return are_same_bytes(left, right);
+    co_return are_same_bytes(*left, right);
   }
 
   Client &client_, &source_;
@@ -107,12 +117,14 @@ awaitable<Result<wire::Snapshot>> verify(RingClient& client, Client& source, std
   wire::Mirror::Verdict verdict;
   verdict.set_cut(record.base().cut());
   Comparison comparison(client, source, record, transfer, [&](const std::string& path, std::string_view what) {
-    verdict.set_differences(verdict.differences() + 1);
+    if (what != kUnreadableAtPrimary) verdict.set_differences(verdict.differences() + 1);
     on_difference(path, what);
   });
   const auto compared = co_await comparison.run();
-  // What was found counts also if the rest could not be compared.
-  if (compared || verdict.differences() > 0)
+  // What was found counts also if the rest could not be compared, unless a snapshot has gone under the comparison.
+  const bool has_found = verdict.differences() > 0 && (co_await still_exists(client, record.base())).value_or(false) &&
+                         (co_await still_exists(source, record.committed().snapshot())).value_or(false);
+  if (compared || has_found)
     CO_TRY_VOID(co_await change_mirror(client, dir, Command::verify, [&](wire::Mirror& mirror) {
       if (verdict.cut() >= mirror.verdict().cut()) *mirror.mutable_verdict() = verdict;
       return Result<void>();

@@ -14,6 +14,9 @@ namespace chordfs::mirror {
 /// The path is relative to the mirror, and `what` is a word such as "contents" or "missing".
 using OnDifference = std::function<void(const std::string& path, std::string_view what)>;
 
+/// The copy may be the only sound one then, so this is no part of the verdict.
+inline constexpr std::string_view kUnreadableAtPrimary = "unreadable at the primary";
+
 /// Returns the local snapshot that it has compared, and keeps its verdict in the record. `client` needs a session.
 awaitable<Result<wire::Snapshot>> verify(RingClient& client, Client& source, std::uint64_t dir, Transfer& transfer,
                                          OnDifference on_difference);

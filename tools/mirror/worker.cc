@@ -230,7 +230,7 @@ awaitable<Result<void>> Worker::sync(RingClient& source, SyncOptions options) {
   CO_TRY_VOID(co_await (record_.has_next() ? finish_round(source) : roll_back()));
   const auto next = co_await take_source_snapshot(source);
   if (!next) co_return at_primary(record_, next.error());
-  if (has_commit(record_) && epoch_of(*next) != epoch_of(record_.committed())) co_return recovered_meanwhile();
+  if (has_commit(record_) && epoch_of(*next) > epoch_of(record_.committed())) co_return recovered_meanwhile();
   const auto path = co_await known_path(source, record_.source().dir());
   CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
     *mirror.mutable_next() = *next;
@@ -296,8 +296,10 @@ awaitable<Result<void>> Worker::roll_back() {
       forget_source_snapshot(mirror);
       mirror.set_is_recovered(true);
     }));
+  // The directory is then as good as the snapshot, which may lack inodes.
+  if (is_stale && !record_.dirty()) co_return Result<void>();
   const bool has_diverged = !record_.dirty() || is_stale;
-  if (has_diverged) {
+  if (!record_.dirty()) {
     CO_TRY(const bool has_changed, co_await has_changed_since(client_, record_.base()));
     if (!has_changed) co_return Result<void>();
   }

@@ -15,6 +15,8 @@ deep=$(printf 'd/%.0s' {1..200})
 mkdir -p "$a/private/inside" "$a/scratch" "$a/p/home/anna" "$a/p/$deep"
 chmod 700 "$a/private"
 add_mirror /private/inside 2>&1 | contains '/private keeps users out' || fail "nothing warns that the copy is more open"
+fails_saying paused chordfs mirror sync /private/inside
+fails_saying 'already' chordfs mirror add /private/inside --from "$via_a" "$(token_for /scratch)"
 chordfs mirror rm /private/inside
 is "valid keys after rm" "$(site_a valid_mirror_keys)" 0
 
@@ -26,22 +28,36 @@ requests >/dev/null
 touch "$a"/scratch/{1..10}/{1..50}/file
 is_below "requests after changes in 500 directories outside" "$(requests)" $((2 * idle))
 echo deep >"$a/p/$deep/file"
+# This carries the new usage up through all directories, which changes their records too.
+site_a chordfs du /p >/dev/null
 is_below "requests for a change 200 levels down" "$(requests)" $((2 * idle))
 is "the deep file" "$(cat "$b/p/.snapshots/latest/$deep/file")" deep
 
 site_a chordfs snapshot /p/home/anna before-leaving
 site_a mount_ring frozen a1
-exec 7>>"$(at frozen)/p/log"
-echo dirty >&7
+head -c 4096 /dev/zero >"$a/p/mapped"
+python3 -c 'import mmap, pathlib, signal, sys
+with open(sys.argv[1], "r+b") as file:
+    pages = mmap.mmap(file.fileno(), 0)
+pages[:6] = b"mapped"
+log = open(sys.argv[3], "ab", buffering=0)
+log.write(b"dirty")
+pathlib.Path(sys.argv[2]).touch()
+signal.pause()' "$a/p/mapped" "$work/is-mapped" "$(at frozen)/p/log" &
+mapper=$!
+background+=("$mapper")
+wait_until "a program has a dirty page in one mount, and dirty data in the other" 60 test -e "$work/is-mapped"
 kill -s STOP "$(server_of frozen)"
 fails_saying "Not answering: .*$(at frozen)" site_a chordfs mirror demote /p
 fails_saying 'not demoted' chordfs mirror promote /p
 site_a chordfs mirror demote /p --force | contains "$(at frozen)" || fail "a forced demotion does not name the mount"
 kill -s CONT "$(server_of frozen)"
 site_a chordfs mirror demote /p
-exec 7>&-
 chordfs mirror promote /p | contains 'final state' || fail "the state is not called final"
 is "what the frozen mount had written" "$(cat "$b/p/log")" dirty
+is "the page that was still mapped" "$(head -c 6 "$b/p/mapped")" mapped
+kill "$mapper"
+wait "$mapper" || true
 is "valid keys after the promotion" "$(site_a valid_mirror_keys)" 0
 is "key files at the new primary" "$(find "$work/keys/mirrors" -name '*.pem')" ''
 unmount_ring frozen

@@ -9,6 +9,7 @@
 #include <filesystem>
 
 #include "proto/base/text/utf8.h"
+#include "proto/id/random_uuid.h"
 #include "proto/keys/membership.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/snapshots/catalog.h"
@@ -20,6 +21,7 @@
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/output/times.h"
+#include "tools/mirror/keys.h"
 #include "tools/mirror/pairing.h"
 #include "tools/mirror/roles.h"
 #include "tools/mirror/verify.h"
@@ -105,27 +107,34 @@ awaitable<Result<void>> fetch_key(RingClient& client, const Token& token, wire::
   co_return Keyring(mirror_keys(enrolled->mirror_of)).keep(enrolled->key);
 }
 
-/// A mirror has the permissions of its own tree, but not those of the directories above its source.
-awaitable<Result<void>> warn_if_more_open(mirror::Site& site, RingClient& source, const wire::Mirror& mirror) {
-  CO_TRY(const auto there, co_await mirror::closed_ancestor(source, mirror.source().dir()));
-  CO_TRY(const auto here, co_await mirror::closed_ancestor(site.client, mirror.dir()));
-  if (there && !here)
-    fmt::print(stderr,
-               "chordfs mirror: warning: at the primary, {} keeps users out of it. Nothing above {} does so here: "
-               "move it into a directory with such permissions before the first round\n",
-               printable(*there), printable(mirror.path()));
-  co_return Result<void>();
+/// A key that no mirror uses must not stay valid.
+awaitable<void> give_up_key(mirror::Site& site, wire::Mirror wanted) {
+  const auto settings = co_await read_settings(site.client);
+  const auto uses_it = [&](const wire::Mirror& one) { return mirror::is_same_source(one.source(), wanted.source()); };
+  if (!settings || std::ranges::any_of(settings->mirrors(), uses_it)) co_return;
+  wanted.set_secret(random_uuid(site.client.runtime()).bytes());
+  const auto retired =
+      co_await site.primaries.connect(wanted, [&](RingClient& source) { return mirror::retire_keys(source, wanted); });
+  site.primaries.delete_key(wanted);
+  if (!retired) fmt::print("the token's key may still be valid: revoke it at the primary, see chordfs keys\n");
 }
 
-/// Says what is wrong with the state that a former secondary is left with.
-void print_doubts(const mirror::Ended& ended) {
+/// Says what is wrong with the state that a former secondary is left with, and what is left at its source.
+Result<void> print_doubts(const mirror::Ended& ended) {
+  for (const auto& kept : ended.record.kept())
+    fmt::print("the snapshot {} may have files that a recovery has lost\n", printable(kept.name()));
   if (ended.record.is_recovered())
     fmt::print("this ring was recovered after that commit, so files may be missing or older\n");
   if (const auto count = ended.record.verdict().differences(); count > 0)
     fmt::print("chordfs mirror verify had found {} difference{} from the primary\n", count, count == 1 ? "" : "s");
   if (!ended.keys && ended.holds)
-    fmt::print("its keys to {} may still be valid: revoke them there, see chordfs keys. A failback revokes them too\n",
+    fmt::print("its keys to {} may still be valid: revoke them there, see chordfs keys\n",
                printable(ended.record.source().via()));
+  if (ended.holds) return {};
+  return {ended.holds.code(),
+          "the primary still holds snapshots and a key for it, until chordfs mirror release and chordfs revoke are run "
+          "there: " +
+              ended.holds.error().context};
 }
 }  // namespace
 
@@ -135,15 +144,24 @@ awaitable<Result<void>> mirror_add(mirror::Site& site, const MirrorAsked& asked)
   options_of(asked).apply_to(wanted);
   CO_TRY_VOID(co_await fetch_key(site.client, *Token::parse(asked.argument), wanted));
   mirror::Added added;
-  CO_TRY_VOID(co_await site.primaries.connect(wanted, [&](RingClient& source) -> awaitable<Result<void>> {
+  const auto done = co_await site.primaries.connect(wanted, [&](RingClient& source) -> awaitable<Result<void>> {
     if (asked.dir == 0) CO_TRY_VOID(co_await make_with_parents(site.files, asked.path));
     CO_TRY(const auto dir, co_await resolve_directory(site.files, asked.path));
     CO_TRY_VOID(co_await site.files.sync_all());
     CO_TRY(added,
            co_await mirror::add(site, source, {dir.ino(), asked.path, wanted.source().dir(), options_of(asked)}));
-    co_return co_await warn_if_more_open(site, source, added.record);
-  }));
+    co_return Result<void>();
+  });
+  if (!done) co_await give_up_key(site, wanted);
+  CO_TRY_VOID(done);
   print_settings(asked, added.record);
+  if (!added.closed_above.empty())
+    fmt::print(
+        stderr,
+        "chordfs mirror: warning: at the primary, {} keeps users out of it, and nothing above {} does so here.{}\n",
+        printable(added.closed_above), printable(asked.path),
+        added.record.paused() ? " The mirror is PAUSED: restrict or change its parent, and run chordfs mirror resume"
+                              : "");
   if (added.is_new && has_commit(added.record))
     fmt::print(
         "it continues from the common snapshot of {}; later changes here will be kept in a snapshot diverged-TIME\n",
@@ -202,9 +220,10 @@ awaitable<Result<void>> mirror_verify(mirror::Site& site, const MirrorAsked& ask
   CO_TRY(const auto record, co_await mirror::read_mirror(site.client, asked.dir, mirror::Command::verify));
   mirror::Transfer transfer(site.client.runtime(), asked.rate != MirrorAsked::kNotGiven ? asked.rate : record.rate());
   boost::json::array differences;
-  std::uint64_t count = 0;
+  std::uint64_t count = 0, at_primary = 0;
   const auto report = [&](const std::string& path, std::string_view what) {
     if (!asked.json) fmt::print("{}: {}\n", what, printable(path));
+    at_primary += what == mirror::kUnreadableAtPrimary ? 1 : 0;
     if (++count <= kDifferencesInJsonMax)
       differences.push_back(boost::json::object{{"path", utf8(path)}, {"what", what}});
   };
@@ -221,6 +240,9 @@ awaitable<Result<void>> mirror_verify(mirror::Site& site, const MirrorAsked& ask
   else if (count == 0)
     fmt::print("{} equals its source: {}\n", printable(compared.name()), progress_text(transfer.progress()));
   if (count == 0) co_return Result<void>();
+  if (at_primary > 0)
+    co_return Error{Errc::corrupt,
+                    "the primary has damaged files: restore them there from this copy, before any full copy"};
   co_return Error{Errc::corrupt,
                   "the copy differs from its source: chordfs mirror sync --full copies everything again"};
 }
@@ -247,20 +269,20 @@ awaitable<Result<void>> mirror_promote(mirror::Site& site, const MirrorAsked& as
                                               ended.error().context, moment_text(before->committed().at()))};
   CO_TRY_VOID(ended);
   const auto& record = ended->record;
-  if (!ended->was_secondary)
+  const std::vector<std::string> unflushed(record.unflushed().begin(), record.unflushed().end());
+  if (record.ending() == wire::Mirror::UNKNOWN || record.ending() == wire::Mirror::REMOVED)
     fmt::print("{} is writable again\n", printable(asked.path));
-  else if (asked.force)
+  else if (record.ending() == wire::Mirror::PROMOTED_BY_FORCE)
     fmt::print(
         "{} is now a primary, with the state of {}\n"
         "the former primary ({}) was not stopped: keep programs away from it, and demote it when it is back\n",
         printable(asked.path), moment_text(record.committed().at()), printable(record.source().via()));
-  else if (!ended->unflushed.empty())
+  else if (!unflushed.empty())
     fmt::print("{} is now the primary. It lacks what these mounts of the demoted one had not written back: {}\n",
-               printable(asked.path), mirror::names_text(ended->unflushed));
+               printable(asked.path), mirror::names_text(unflushed));
   else
     fmt::print("{} is now the primary, with the final state of the demoted one\n", printable(asked.path));
-  print_doubts(*ended);
-  co_return Result<void>();
+  co_return print_doubts(*ended);
 }
 
 awaitable<Result<void>> mirror_rm(mirror::Site& site, const MirrorAsked& asked) {
@@ -275,12 +297,7 @@ awaitable<Result<void>> mirror_rm(mirror::Site& site, const MirrorAsked& asked) 
              : asked.force || record.dirty()
                  ? "what it had; the last commit is the snapshot " + printable(record.base().name())
                  : "the state of " + moment_text(record.committed().at()));
-  print_doubts(*ended);
-  if (ended->holds) co_return Result<void>();
-  co_return Error{ended->holds.code(),
-                  "the primary still holds snapshots and a key for it, until chordfs mirror release and chordfs revoke "
-                  "are run there: " +
-                      ended->holds.error().context};
+  co_return print_doubts(*ended);
 }
 
 awaitable<Result<void>> mirror_release(mirror::Site& site, const MirrorAsked& asked) {

@@ -35,15 +35,26 @@ struct SecondaryFacts {
   std::vector<std::string> kept = {};
 };
 
+awaitable<Result<std::vector<std::string>>> kept_snapshots(RingClient& client, const wire::Mirror& mirror) {
+  std::vector<std::string> names;
+  for (const auto& one : mirror.kept()) {
+    CO_TRY(const bool exists, co_await mirror::still_exists(client, one));
+    if (exists) names.push_back(one.name());
+  }
+  co_return names;
+}
+
+std::string kept_text(const std::string& name) {
+  return fmt::format("keeps {}, which may have files that the primary has lost, until chordfs snapshot rm\n",
+                     printable(name));
+}
+
 awaitable<Result<SecondaryFacts>> facts_of(RingClient& client, const wire::Mirror& mirror) {
   SecondaryFacts facts;
   CO_TRY(facts.is_working, co_await mirror::is_session_alive(client, mirror.worker()));
   CO_TRY(const auto epoch, co_await recovery_epoch(client));
   facts.is_recovered = mirror.is_recovered() || epoch_of_cut(mirror.base().cut()) < epoch;
-  for (const auto& one : mirror.kept()) {
-    CO_TRY(const bool exists, co_await mirror::still_exists(client, one));
-    if (exists) facts.kept.push_back(one.name());
-  }
+  CO_TRY(facts.kept, co_await kept_snapshots(client, mirror));
   co_return facts;
 }
 
@@ -96,9 +107,7 @@ void add_secondary(MirrorReport& report, const std::string& path, const wire::Mi
   if (mirror::has_broken_source(mirror) && mirror.committed().at() >= mirror.added())
     text +=
         "  rounds list the whole tree, because a recovery has broken names at the primary: run chordfs verify there\n";
-  for (const auto& name : facts.kept)
-    text += fmt::format("  keeps {}, which may have files that the primary has lost, until chordfs snapshot rm\n",
-                        printable(name));
+  for (const auto& name : facts.kept) text += "  " + kept_text(name);
   if (is_working)
     text += fmt::format("  this round: {} so far, on {}\n", progress_text(mirror.progress()),
                         printable(mirror.worker_name()));
@@ -163,6 +172,12 @@ awaitable<Result<int>> show_mirrors(RingClient& client, Ino dir, bool as_json) {
     if (dir != 0 && dir != held) continue;
     const auto path = (co_await known_path(client, held)).value_or(fmt::format("inode {:x}", held));
     add_hold(report, path, hold, late_by(settings, hold, report.now));
+  }
+  for (const auto& former : settings.former_mirrors()) {
+    if (dir != 0 && dir != former.dir()) continue;
+    CO_TRY(const auto kept, co_await kept_snapshots(client, former));
+    const auto path = kept.empty() ? "" : (co_await known_path(client, former.dir())).value_or(former.path());
+    for (const auto& name : kept) report.text += fmt::format("{}: {}", printable(path), kept_text(name));
   }
   if (dir != 0 && report.text.empty()) co_return Error{Errc::not_found, "it is neither a mirror nor mirrored"};
   if (as_json)

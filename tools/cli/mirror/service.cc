@@ -8,8 +8,10 @@
 #include <vector>
 
 #include "proto/snapshots/ring_time.h"
+#include "proto/wire/mirrors.h"
 #include "tools/cli/mirror/sites.h"
 #include "tools/cli/output/text.h"
+#include "tools/mirror/keys.h"
 #include "tools/mirror/worker.h"
 
 namespace chordfs::cli {
@@ -54,7 +56,7 @@ class MirrorService {
     Time not_before = Time::min();
     Duration backoff{};
     std::string last_error;
-    bool is_first = false;
+    bool is_first = false, is_key_registered = false;
   };
 
   std::int64_t ring_now() const { return (runtime_.now().time_since_epoch() + ring_offset_).count(); }
@@ -74,15 +76,28 @@ class MirrorService {
     co_return Result<void>();
   }
 
-  awaitable<Result<void>> sync(const wire::Mirror& mirror) {
+  awaitable<Result<void>> sync(const wire::Mirror& mirror, State& state) {
     // Another machine may have the key, so this error does not go into the mirror's record.
     CO_TRY_VOID(check_mirror_key(mirror));
     CO_TRY(const bool is_taken, co_await mirror::is_session_alive(client_, mirror.worker()));
     if (is_taken) co_return Result<void>();
     co_return co_await with_site(client_, shared_, [&](mirror::Site& site) -> awaitable<Result<void>> {
       mirror::Worker worker(site, mirror.dir(), {});
-      CO_TRY_VOID(co_await worker.run(
-          [&] { return site.primaries.connect(mirror, [&](RingClient& source) { return worker.sync(source); }); }));
+      bool is_connected = false;
+      const auto done = co_await site.primaries.connect(mirror, [&](RingClient& source) {
+        is_connected = true;
+        return worker.run([&]() -> awaitable<Result<void>> {
+          // The key may be older than the upgrade of the primary.
+          if (!state.is_key_registered) {
+            CO_TRY(state.is_key_registered, co_await mirror::register_key(source, mirror));
+          }
+          co_return co_await worker.sync(source);
+        });
+      });
+      // A standby whose key is revoked must not spoil the record while another machine does the work.
+      if (!is_connected && (done.code() != Errc::not_permitted || lag_of(mirror, ring_now()) > lag_allowed(mirror)))
+        co_return co_await worker.run([&]() -> awaitable<Result<void>> { co_return done; });
+      CO_TRY_VOID(done);
       spdlog::info("{}: committed {}: {}", printable(mirror.path()), worker.record().base().name(),
                    progress_text(worker.record().progress()));
       co_return Result<void>();
@@ -90,7 +105,7 @@ class MirrorService {
   }
 
   awaitable<void> round(wire::Mirror mirror, State& state) {
-    const auto done = co_await sync(mirror);
+    const auto done = co_await sync(mirror, state);
     const bool has_failed = !done && done.code() != Errc::would_block && done.code() != Errc::interrupted;
     const auto error = has_failed ? printable(done.error().context) : "";
     if (std::exchange(state.last_error, error) != error && has_failed)

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "proto/keys/membership.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/frame/connection.h"
 #include "tools/cli/frame/known_nodes.h"
@@ -38,6 +39,10 @@ class RemotePrimaries final : public mirror::Primaries {
       auto done = co_await primary.client.connect();
       if (done && primary.client.ring().bytes() != mirror.source().ring())
         done = Error{Errc::wrong_ring, "these nodes now belong to another ring"};
+      if (done.code() == Errc::not_permitted)
+        done =
+            Error{done.code(), done.error().context +
+                                   ". For a mirror, repeat chordfs invite mirror and mirror add on " + member_name()};
       if (!done) co_return mirror::at_primary(mirror, done.error());
       remember_nodes(primary.keyring, primary.client.ring(), primary.client.peers());
       primary.client.set_timeout(kMirrorTimeout);

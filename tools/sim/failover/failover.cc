@@ -37,10 +37,11 @@ struct Side {
   HistoryWatch history = {};
   std::optional<std::uint32_t> keep = {};  ///< The administrator has last asked for this here.
   std::uint64_t checked_base = 0;
-  std::vector<Uuid> keys = {};  ///< These were issued for this side's present mirror.
-  bool differs = false;         ///< `verify` has found damage, and no full copy has been made since.
+  std::vector<Uuid> keys = {};         ///< These were issued for this side's present mirror.
+  std::vector<Uuid> former_keys = {};  ///< And these for the one before.
+  bool differs = false;                ///< `verify` has found damage, and no full copy has been made since.
   bool has_lost_snapshots = false;
-  bool was_recovered = false;
+  bool was_recovered = false, awaits_full_copy = false;
   int recoveries = 0;
 };
 
@@ -215,9 +216,9 @@ class Failover {
     count("recoveries");
     ++side.recoveries;
     side.site.damage = swarm::Damage::expected;
-    side.has_lost_snapshots = side.was_recovered = true;
+    side.has_lost_snapshots = side.was_recovered = side.awaits_full_copy = true;
     side.keep.reset();
-    for (auto& one : sides_) one.keys.clear();
+    for (auto& one : sides_) one.keys = one.former_keys = {};
     step("the checks after a recovery", check_after_recovery(side, began, follower.value_or(nullptr)));
   }
 
@@ -321,8 +322,10 @@ class Failover {
         CO_TRY_VOID(co_await mirror::read_mirror(site.client, dir, Command::verify));
         co_return co_await site.primaries.connect({}, [&](RingClient& source) -> awaitable<Result<void>> {
           mirror::Transfer transfer(site.client.runtime(), 0);
-          CO_TRY_VOID(co_await mirror::verify(site.client, source, dir, transfer,
-                                              [&](const auto&, auto) { ++call.differences; }));
+          CO_TRY_VOID(co_await mirror::verify(site.client, source, dir, transfer, [&](const auto& path, auto what) {
+            spdlog::debug("verify: {}: {}", what, path);
+            call.differences += what != mirror::kUnreadableAtPrimary;
+          }));
           co_return Result<void>();
         });
       case Command::demote:
@@ -367,6 +370,8 @@ class Failover {
       if (!side.keep && !other(side).keep && !call.options.keep) call.options.keep = random_keep();
     }
     const auto key = side.site.key;
+    // A promotion by force often cannot reach the former primary, and so cannot revoke its keys.
+    if (call.command == Command::promote_force && from == State::secondary && rng_.chance(0.5)) side.site.key.reset();
     co_await execute(side, call);
     world_.note(fmt::format("{}: {}: {}", side.site.name(), name, call.result ? "done" : call.result.error().text()));
     count(name);
@@ -378,6 +383,7 @@ class Failover {
     if (wanted && call.result && to != *wanted && !(is_writable(to) && is_writable(*wanted)))
       ring_.violation(fmt::format("M5: {} leads to {}", name, mirror::kStateNames.at(std::to_underlying(to))));
     if (call.command == Command::add && call.result && key) side.keys.push_back(key->key);
+    if (call.command == Command::add && call.result) CO_TRY_VOID(co_await check_former_keys(side));
     if (call.command == Command::release) side.has_lost_snapshots = true;
 
     check_options(side, call, before, after);
@@ -388,7 +394,8 @@ class Failover {
     for (auto& one : sides_) CO_TRY_VOID(co_await check_history(one, began));
     CO_TRY_VOID(co_await check_commit(side, after));
     if (call.result) CO_TRY_VOID(co_await check_ending(side, call, before));
-    if (to != State::secondary && to != State::promoting) side.keys.clear();
+    if (to != State::secondary && to != State::promoting && !side.keys.empty())
+      side.former_keys = std::exchange(side.keys, {});
     co_return Result<void>();
   }
 
@@ -446,7 +453,7 @@ class Failover {
       CO_TRY_VOID(co_await must(primary, {.command = Command::promote_force}));
     CO_TRY_VOID(co_await repair_after_recovery(primary));
     if (is_new) CO_TRY_VOID(co_await must(*secondary, {.command = Command::demote_force}));
-    if (is_new || secondary->keys.empty()) CO_TRY_VOID(co_await add_or_begin_anew(*secondary));
+    if (is_new || secondary->keys.empty() || !secondary->site.key) CO_TRY_VOID(co_await add_or_begin_anew(*secondary));
     CO_TRY_VOID(co_await must(*secondary, {.command = Command::resume}));
     co_return secondary;
   }
@@ -607,8 +614,11 @@ class Failover {
 
   void check_verdict(Side& side, const Call& call, const wire::RingSettings& before, const wire::RingSettings& after) {
     const auto *was = find_mirror(before, side.site.dir), *record = find_mirror(after, side.site.dir);
+    if (call.command == Command::sync && call.result) side.awaits_full_copy = false;
+    side.differs = side.differs || (call.differences > 0 && side.awaits_full_copy);
     if (call.differences > 0 && !side.differs) ring_.violation("M2: verify finds differences in a sound copy");
-    if (side.differs && call.command == Command::promote && call.result && call.ended.was_secondary)
+    if (side.differs && call.command == Command::promote && call.result &&
+        call.ended.record.ending() == wire::Mirror::PROMOTED)
       ring_.violation("M2: a copy that differs is promoted without force");
     if (was == nullptr || record == nullptr || record->state() != wire::Mirror::SECONDARY) side.differs = false;
     // The checks of the commit then show whether it was repaired.
@@ -638,6 +648,15 @@ class Failover {
     co_return Result<void>();
   }
 
+  /// The side has become a secondary, so the other one is none any more.
+  awaitable<Result<void>> check_former_keys(Side& side) {
+    for (const auto& key : std::exchange(other(side).former_keys, {})) {
+      CO_TRY(const bool is_revoked, co_await side.site.is_revoked(key));
+      if (!is_revoked) ring_.violation("M4: a failback leaves a key of the former secondary valid");
+    }
+    co_return Result<void>();
+  }
+
   awaitable<Result<void>> check_ending(Side& side, const Call& call, const wire::RingSettings& before) {
     auto& former = other(side);
     if (call.ended.record.has_source() && side.site.key)
@@ -649,7 +668,7 @@ class Failover {
         count("keys retired");
       }
     if (call.command != Command::promote || mirror::state_of(before, side.site.dir) != State::secondary ||
-        !call.ended.unflushed.empty())
+        !call.ended.record.unflushed().empty())
       co_return Result<void>();
     // Whatever programs were told is written reaches the demoted directory now at the latest.
     world_.network().limit_uplink(former.site.user().host(), 0);
