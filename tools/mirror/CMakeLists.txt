@@ -1,5 +1,5 @@
 chordfs_library(chordfs_mirror_sync
-  SOURCES file_sync.cc staging.cc transfer.cc tree_sync.cc tree_walk.cc
+  SOURCES file_sync.cc foreign_changes.cc staging.cc transfer.cc tree_sync.cc tree_walk.cc
   DEPENDS chordfs_tree_tools)
 
 chordfs_library(chordfs_mirror

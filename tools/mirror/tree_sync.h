@@ -14,6 +14,9 @@
 
 namespace chordfs::mirror {
 
+/// With more changed names, the whole tree is compared, which needs no memory.
+TUNABLE(std::size_t, kMirrorChangesMax, 500'000, 4);
+
 struct SyncTask {
   Client& source;
   /// These are of one directory of `source`, in either order. If `older` is empty, everything is copied.
@@ -31,11 +34,5 @@ struct Synced {
   bool has_broken_names = false;  ///< The source has some (broken_names.h), and its index misses their changes.
 };
 awaitable<Result<Synced>> sync_tree(SyncTask task, Transfer& transfer);
-
-/// Returns a path that differs between the two snapshots although the sync has not touched it, or nothing.
-awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapshot before, wire::Snapshot after,
-                                                   const SyncedNames& synced);
-/// Returns true if the directory differs from its snapshot by more than its own name.
-awaitable<Result<bool>> has_changed_since(Client& client, wire::Snapshot snapshot);
 
 }  // namespace chordfs::mirror

@@ -1,84 +1,36 @@
 #include "tools/sim/failover/failover.h"
 
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <deque>
 #include <utility>
 
 #include "proto/base/at_once.h"
-#include "proto/overview/recovery.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
-#include "tools/mirror/pairing.h"
-#include "tools/mirror/roles.h"
-#include "tools/mirror/verify.h"
-#include "tools/sim/failover/rules.h"
-#include "tools/sim/failover/sim_site.h"
+#include "tools/sim/failover/administrator.h"
+#include "tools/sim/failover/recover_program.h"
 #include "tools/sim/swarm/config.h"
 
 namespace chordfs::failover {
 
 namespace {
-using mirror::Command;
-using mirror::State;
 using swarm::log_uniform;
 using swarm::pick;
 
-constexpr Duration kPatience = 40s;
 constexpr int kStepsPerSeed = 30;
-
-/// This is a site, and what the oracle knows of it.
-struct Side {
-  Side(RingWorld& ring, std::string name, Rng& rng) : site(ring, std::move(name), rng) {}
-
-  SimSite site;
-  HistoryWatch history = {};
-  std::optional<std::uint32_t> keep = {};  ///< The administrator has last asked for this here.
-  std::uint64_t checked_base = 0;
-  std::vector<Uuid> keys = {};         ///< These were issued for this side's present mirror.
-  std::vector<Uuid> former_keys = {};  ///< And these for the one before.
-  bool differs = false;                ///< `verify` has found damage, and no full copy has been made since.
-  bool has_lost_snapshots = false;
-  bool was_recovered = false, awaits_full_copy = false;
-  int recoveries = 0;
-};
-
-/// A command with its arguments, and what came of it.
-struct Call {
-  Command command;
-  mirror::SyncOptions sync = {};
-  mirror::Options options = {};
-  std::optional<Duration> kill_after = {};
-  mirror::Force rm_force = mirror::Force::no;
-
-  Result<void> result = {};
-  mirror::Ended ended = {};
-  std::vector<std::string> unflushed = {};
-  std::string diverged = {};
-  std::uint64_t differences = 0;
-};
 
 RingWorldOptions ring_options(std::uint64_t seed, Rng& rng) {
   // No node is evicted while it is off, so that it comes back with old replicas.
   return {.seed = seed, .arc_bits = 1 + static_cast<int>(rng.below(2)), .evict_after = 1h};
 }
 
-bool is_writable(State state) {
-  return state == State::ordinary || state == State::primary;
-}
-
-/// Names that a recovery has broken are copied as separate files.
-swarm::Links links_of(const wire::Mirror& record) {
-  return mirror::has_broken_source(record) ? swarm::Links::ignored : swarm::Links::compared;
-}
-
 class Failover {
  public:
   explicit Failover(std::uint64_t seed) : seed_(seed) {
-    sides_.emplace_back(ring_, "A", rng_);
-    sides_.emplace_back(ring_.add_second_ring(ring_options(seed, rng_)), "B", rng_);
+    admin_.add_site(ring_, "A");
+    admin_.add_site(ring_.add_second_ring(ring_options(seed, rng_)), "B");
   }
 
   void run() {
@@ -99,16 +51,14 @@ class Failover {
   }
 
   RingWorld& ring() { return ring_; }
-  const swarm::Counts& counts() const { return counts_; }
+  const swarm::Counts& counts() const { return admin_.counts; }
 
  private:
   bool holds() const { return ring_.violations().empty(); }
-  Side& other(const Side& side) { return sides_[&side == &sides_.front() ? 1 : 0]; }
-  void count(const std::string& what) { ++counts_[what]; }
 
   void set_up(Side& side) {
     auto& ring = side.site.ring;
-    side.site.pair_with(other(side).site);
+    side.site.pair_with(admin_.other(side).site);
     ring.stop_watching_arcs();
     ring.found();
     for (std::size_t nodes = 3 + rng_.below(2); nodes > 1; --nodes) ring.add_node({0});
@@ -156,7 +106,7 @@ class Failover {
   }
 
   void jump_clock() {
-    count("clock jumps");
+    admin_.count("clock jumps");
     const auto size = std::chrono::seconds(log_uniform(rng_, 1, 400'000));
     set_clock(rng_.chance(0.5) ? size : -size);
   }
@@ -164,7 +114,7 @@ class Failover {
   void change_surroundings(Side& side) {
     if (rng_.chance(0.4)) jump_clock();
     side.site.link_rate = rng_.chance(0.5) ? log_uniform(rng_, 50'000, 2'000'000) : 0;
-    world_.run_for(rng_.between({}, 2 * every_));
+    world_.run_for(rng_.between({}, 2 * admin_.every));
   }
 
   awaitable<Result<void>> change_tree(Side& side, std::size_t calls_max = 40) {
@@ -193,7 +143,7 @@ class Failover {
     const auto follower = world_.run(find_secondary());
     bool is_running = follower && *follower != nullptr && rng_.chance(0.4);
     if (is_running) {
-      step("changes", change_tree(other(**follower)));
+      step("changes", change_tree(admin_.other(**follower)));
       world_.spawn("round during a disaster", sync_regardless(**follower, is_running));
       world_.run_for(rng_.between({}, 300ms));
     }
@@ -213,7 +163,7 @@ class Failover {
     // Replicas are rebuilt meanwhile. Blocks that are lost would keep the ring from settling.
     std::ignore = ring.settle(20s);
 
-    count("recoveries");
+    admin_.count("recoveries");
     ++side.recoveries;
     side.site.damage = swarm::Damage::expected;
     side.has_lost_snapshots = side.was_recovered = side.awaits_full_copy = true;
@@ -224,7 +174,7 @@ class Failover {
 
   awaitable<void> sync_regardless(Side& side, bool& is_running) {
     Call call{.command = Command::sync};
-    co_await execute(side, call);
+    co_await admin_.execute(side, call);
     is_running = false;
   }
 
@@ -233,7 +183,7 @@ class Failover {
     auto& runtime = world_.runtime();
     std::optional<Result<void>> outcome;
     auto& host = world_.add_host({.program = [&](Runtime& own, Transport& transport) {
-      return std::make_unique<Recover>(own, transport, side.site.ring.endpoints(), lost, outcome);
+      return std::make_unique<RecoverProgram>(own, transport, side.site.ring.endpoints(), lost, outcome);
     }});
     host.start();
     while (!outcome) co_await runtime.sleep(100ms);
@@ -241,45 +191,11 @@ class Failover {
     co_return *outcome;
   }
 
-  class Recover final : public Program {
-   public:
-    Recover(Runtime& runtime, Transport& transport, std::vector<Endpoint> via, std::set<Endpoint> lost,
-            std::optional<Result<void>>& outcome)
-        : client_(runtime, transport, std::move(via)), lost_(std::move(lost)), outcome_(outcome) {}
-
-    awaitable<void> run() override {
-      constexpr int kAttempts = 60;
-      auto done = co_await attempt();
-      for (int tried = 1; !done && tried < kAttempts; ++tried) {
-        co_await client_.runtime().sleep(1s);
-        done = co_await attempt();
-      }
-      outcome_ = std::move(done);
-    }
-    awaitable<void> stop() override { return client_.stop(); }
-
-   private:
-    awaitable<Result<void>> attempt() {
-      CO_TRY_VOID(co_await client_.connect());
-      CO_TRY(const auto recovery, co_await look_for_recovery(client_, lost_));
-      if (recovery.steps.empty() && !has_begun_) co_return Error{Errc::invalid, "no arc needs a recovery"};
-      has_begun_ = true;
-      CO_TRY_VOID(co_await carry_out(client_, recovery, lost_, [](std::size_t) {}));
-      // The administrator does not run `chordfs verify`, or has run it already. Neither may matter.
-      co_return client_.runtime().below(2) == 0 ? co_await ask_for_verify(client_) : Result<void>();
-    }
-
-    RingClient client_;
-    const std::set<Endpoint> lost_;
-    std::optional<Result<void>>& outcome_;
-    bool has_begun_ = false;
-  };
-
   awaitable<Result<void>> check_after_recovery(Side& side, Time began, Side* follower) {
     CO_TRY(const auto settings, co_await side.site.settings());
     const auto* record = find_mirror(settings, side.site.dir);
     side.differs = record != nullptr && record->verdict().differences() > 0;
-    for (auto& one : sides_) CO_TRY_VOID(co_await check_history(one, began));
+    for (auto& one : sides_) CO_TRY_VOID(co_await admin_.check_history(one, began));
     if (follower != nullptr && follower != &side) follower->history.pin_since(began);
     for (auto& one : sides_) {
       CO_TRY(const auto now, co_await one.site.settings());
@@ -291,133 +207,19 @@ class Failover {
 
   // ---- Commands ----
 
-  awaitable<Result<void>> dispatch(Side& side, mirror::Site& site, Call& call) {
-    const auto dir = side.site.dir;
-    const auto force = call.command == Command::demote_force || call.command == Command::promote_force
-                           ? mirror::Force::yes
-                           : call.rm_force;
-    const bool is_last = call.command >= Command::promote;
-    mirror::Worker worker(site, dir, {.patience = kPatience, .ignores_pause = is_last});
-    const AtEnd note([&] { call.diverged = worker.diverged(); });
-    switch (call.command) {
-      case Command::add:
-        co_return co_await site.primaries.connect({}, [&](RingClient& source) -> awaitable<Result<void>> {
-          CO_TRY_VOID(co_await mirror::add(site, source, {dir, "/dir", other(side).site.dir, call.options}));
-          co_return Result<void>();
-        });
-      case Command::set:
-        CO_TRY_VOID(co_await mirror::change_mirror(site.client, dir, Command::set, [&](wire::Mirror& mirror) {
-          call.options.apply_to(mirror);
-          return Result<void>();
-        }));
-        co_return Result<void>();
-      case Command::sync:
-        co_return co_await worker.run([&] {
-          return site.primaries.connect({}, [&](RingClient& source) { return worker.sync(source, call.sync); });
-        });
-      case Command::pause:
-      case Command::resume:
-        co_return co_await mirror::set_paused(site.client, dir, call.command == Command::pause);
-      case Command::verify:
-        CO_TRY_VOID(co_await mirror::read_mirror(site.client, dir, Command::verify));
-        co_return co_await site.primaries.connect({}, [&](RingClient& source) -> awaitable<Result<void>> {
-          mirror::Transfer transfer(site.client.runtime(), 0);
-          CO_TRY_VOID(co_await mirror::verify(site.client, source, dir, transfer, [&](const auto& path, auto what) {
-            spdlog::debug("verify: {}: {}", what, path);
-            call.differences += what != mirror::kUnreadableAtPrimary;
-          }));
-          co_return Result<void>();
-        });
-      case Command::demote:
-      case Command::demote_force: {
-        CO_TRY(call.unflushed, co_await mirror::demote(site, dir, "/dir", force, [](const auto&) {}));
-        co_return Result<void>();
-      }
-      case Command::promote:
-      case Command::promote_force: {
-        CO_TRY(call.ended, co_await mirror::promote(site, worker, dir, force));
-        co_return Result<void>();
-      }
-      case Command::rm: {
-        CO_TRY(call.ended, co_await mirror::remove(site, worker, dir, force));
-        co_return Result<void>();
-      }
-      case Command::release:
-        break;
-    }
-    CO_TRY(const auto settings, co_await read_settings(site.client));
-    const auto held = std::ranges::find(settings.holds(), dir, [](const auto& hold) { return hold.snapshot().dir(); });
-    co_return co_await mirror::release(site.client, dir,
-                                       held != settings.holds().end() ? held->snapshot().name() : "none");
-  }
-
-  awaitable<void> execute(Side& side, Call& call) {
-    call.result =
-        co_await side.site.command([&](mirror::Site& site) { return dispatch(side, site, call); }, call.kill_after);
-  }
-
-  /// Runs the command and checks what it has done. Only a failure of the checks is an error.
-  awaitable<Result<void>> run_command(Side& side, Call& call) {
-    const auto began = world_.now();
-    const auto dir = side.site.dir;
-    CO_TRY(const auto before, co_await side.site.settings());
-    const auto from = mirror::state_of(before, dir);
-    const auto name = fmt::format("{} when {}", mirror::kCommandNames.at(std::to_underlying(call.command)),
-                                  mirror::kStateNames.at(std::to_underlying(from)));
-    if (call.command == Command::add) {
-      CO_TRY(side.site.key, co_await other(side).site.issue_key());
-      call.options.every_seconds = every_ / 1s;
-      if (!side.keep && !other(side).keep && !call.options.keep) call.options.keep = random_keep();
-    }
-    const auto key = side.site.key;
-    // A promotion by force often cannot reach the former primary, and so cannot revoke its keys.
-    if (call.command == Command::promote_force && from == State::secondary && rng_.chance(0.5)) side.site.key.reset();
-    co_await execute(side, call);
-    world_.note(fmt::format("{}: {}: {}", side.site.name(), name, call.result ? "done" : call.result.error().text()));
-    count(name);
-
-    CO_TRY(const auto after, co_await side.site.settings());
-    const auto to = mirror::state_of(after, dir);
-    const auto wanted = mirror::transition(from, call.command);
-    if (!wanted && (call.result || to != from)) ring_.violation(fmt::format("M5: {} is not refused", name));
-    if (wanted && call.result && to != *wanted && !(is_writable(to) && is_writable(*wanted)))
-      ring_.violation(fmt::format("M5: {} leads to {}", name, mirror::kStateNames.at(std::to_underlying(to))));
-    if (call.command == Command::add && call.result && key) side.keys.push_back(key->key);
-    if (call.command == Command::add && call.result) CO_TRY_VOID(co_await check_former_keys(side));
-    if (call.command == Command::release) side.has_lost_snapshots = true;
-
-    check_options(side, call, before, after);
-    check_verdict(side, call, before, after);
-    // An administrator who ends the mirror before its next round has decided about its state.
-    if (call.command == Command::sync && call.result) side.history.confirm_pins();
-    if (to != State::secondary) side.history.drop_unconfirmed_pins();
-    for (auto& one : sides_) CO_TRY_VOID(co_await check_history(one, began));
-    CO_TRY_VOID(co_await check_commit(side, after));
-    if (call.result) CO_TRY_VOID(co_await check_ending(side, call, before));
-    if (to != State::secondary && to != State::promoting && !side.keys.empty())
-      side.former_keys = std::exchange(side.keys, {});
-    co_return Result<void>();
-  }
-
-  awaitable<Result<void>> must(Side& side, Call call) {
-    CO_TRY_VOID(co_await run_command(side, call));
-    co_return call.result;
-  }
-
-  std::uint32_t random_keep() { return 2 + static_cast<std::uint32_t>(rng_.below(4)); }
   Duration random_kill() { return std::chrono::microseconds(log_uniform(rng_, 300, 3'000'000)); }
 
   awaitable<Result<void>> any_command(Side& side) {
     for (auto commands = 1 + rng_.below(3); commands > 0 && holds(); --commands) {
-      auto& where = rng_.chance(0.7) ? side : other(side);
+      auto& where = rng_.chance(0.7) ? side : admin_.other(side);
       if (rng_.chance(0.5)) std::ignore = co_await change_tree(pick(rng_, sides_));
       Call call{.command = static_cast<Command>(rng_.below(mirror::kCommandNames.size()))};
       if (call.command == Command::rm && rng_.chance(0.5)) call.rm_force = mirror::Force::yes;
       call.sync = {.restart = rng_.chance(0.2), .full = rng_.chance(0.2)};
-      if (rng_.chance(call.command == Command::set ? 0.7 : 0.2)) call.options.keep = random_keep();
+      if (rng_.chance(call.command == Command::set ? 0.7 : 0.2)) call.options.keep = admin_.random_keep();
       if (rng_.chance(0.2)) call.options.rate = rng_.chance(0.5) ? 0 : log_uniform(rng_, 100'000, 10'000'000);
       if (rng_.chance(0.35)) call.kill_after = random_kill();
-      CO_TRY_VOID(co_await run_command(where, call));
+      CO_TRY_VOID(co_await admin_.run_command(where, call));
     }
     co_return Result<void>();
   }
@@ -444,33 +246,33 @@ class Failover {
     CO_TRY(auto* secondary, co_await find_secondary());
     const bool is_new = secondary == nullptr;
     if (is_new) secondary = &pick(rng_, sides_);
-    auto& primary = other(*secondary);
+    auto& primary = admin_.other(*secondary);
     CO_TRY(const auto state, co_await state_of(primary));
     // A recovery may have taken a ring back to the time when it was the secondary.
     if (state == State::secondary)
-      CO_TRY_VOID(co_await must(primary, {.command = Command::rm, .rm_force = mirror::Force::yes}));
+      CO_TRY_VOID(co_await admin_.must(primary, {.command = Command::rm, .rm_force = mirror::Force::yes}));
     if (state != State::secondary && !is_writable(state))
-      CO_TRY_VOID(co_await must(primary, {.command = Command::promote_force}));
+      CO_TRY_VOID(co_await admin_.must(primary, {.command = Command::promote_force}));
     CO_TRY_VOID(co_await repair_after_recovery(primary));
-    if (is_new) CO_TRY_VOID(co_await must(*secondary, {.command = Command::demote_force}));
+    if (is_new) CO_TRY_VOID(co_await admin_.must(*secondary, {.command = Command::demote_force}));
     if (is_new || secondary->keys.empty() || !secondary->site.key) CO_TRY_VOID(co_await add_or_begin_anew(*secondary));
-    CO_TRY_VOID(co_await must(*secondary, {.command = Command::resume}));
+    CO_TRY_VOID(co_await admin_.must(*secondary, {.command = Command::resume}));
     co_return secondary;
   }
 
   awaitable<Result<void>> add_or_begin_anew(Side& side) {
-    auto added = co_await must(side, {.command = Command::add});
+    auto added = co_await admin_.must(side, {.command = Command::add});
     // Only a recovery lets both rings forget that the directories belong together.
-    if (added.code() != Errc::not_empty || (is_paired_ && sides_[0].recoveries + sides_[1].recoveries == 0)) {
+    if (added.code() != Errc::not_empty || (is_paired_ && admin_.recoveries() == 0)) {
       is_paired_ = is_paired_ || added;
       co_return added;
     }
-    count("new directories");
-    CO_TRY_VOID(co_await must(side, {.command = Command::promote_force}));
+    admin_.count("new directories");
+    CO_TRY_VOID(co_await admin_.must(side, {.command = Command::promote_force}));
     CO_TRY_VOID(co_await side.site.make_directories());
     side.history = {};
     side.keep.reset();
-    co_return co_await must(side, {.command = Command::add, .options = {.keep = random_keep()}});
+    co_return co_await admin_.must(side, {.command = Command::add, .options = {.keep = admin_.random_keep()}});
   }
 
   /// The administrator removes the files that the recovery has damaged.
@@ -485,31 +287,31 @@ class Failover {
   }
 
   awaitable<Result<void>> sync_and_compare(Side& secondary) {
-    auto done = co_await must(secondary, {.command = Command::sync});
+    auto done = co_await admin_.must(secondary, {.command = Command::sync});
     // These errors name the option that helps.
     if (!done && done.error().context.contains("--restart"))
-      done = co_await must(secondary, {.command = Command::sync, .sync = {.restart = true}});
+      done = co_await admin_.must(secondary, {.command = Command::sync, .sync = {.restart = true}});
     if (!done && done.error().context.contains("--full"))
-      done = co_await must(secondary, {.command = Command::sync, .sync = {.full = true}});
+      done = co_await admin_.must(secondary, {.command = Command::sync, .sync = {.full = true}});
     CO_TRY_VOID(done);
     if (secondary.differs) co_return Result<void>();
-    CO_TRY(const auto original, co_await other(secondary).site.image());
+    CO_TRY(const auto original, co_await admin_.other(secondary).site.image());
     CO_TRY(const auto settings, co_await secondary.site.settings());
     const auto& record = *find_mirror(settings, secondary.site.dir);
     CO_TRY(const auto copy, co_await secondary.site.image(record.base().name()));
     if (const auto wrong = swarm::first_difference(original, copy, links_of(record)); !wrong.empty())
       ring_.violation("M2: after a round " + wrong);
-    count("rounds compared");
+    admin_.count("rounds compared");
     co_return Result<void>();
   }
 
   awaitable<Result<void>> converge() {
     CO_TRY(auto* secondary, co_await make_pair());
-    CO_TRY_VOID(co_await change_tree(other(*secondary)));
+    CO_TRY_VOID(co_await change_tree(admin_.other(*secondary)));
     if (rng_.chance(0.15)) CO_TRY_VOID(co_await snapshot_inner_directory(*secondary));
     if (rng_.chance(0.3)) {
       Call killed{.command = Command::sync, .kill_after = random_kill()};
-      CO_TRY_VOID(co_await run_command(*secondary, killed));
+      CO_TRY_VOID(co_await admin_.run_command(*secondary, killed));
     }
     co_return co_await sync_and_compare(*secondary);
   }
@@ -531,7 +333,7 @@ class Failover {
     const bool do_clocks_jump = rng_.chance(0.6), is_timely = rng_.chance(0.3);
     for (auto rounds = 2 + rng_.below(6); rounds > 0 && holds(); --rounds) {
       if (do_clocks_jump) jump_clock();
-      if (is_timely) co_await world_.runtime().sleep(every_);
+      if (is_timely) co_await world_.runtime().sleep(admin_.every);
       CO_TRY_VOID(co_await sync_and_compare(*secondary));
     }
     co_return Result<void>();
@@ -541,8 +343,9 @@ class Failover {
   awaitable<Result<void>> switch_over() {
     CO_TRY(auto* secondary, co_await make_pair());
     CO_TRY_VOID(co_await sync_and_compare(*secondary));
-    if (secondary->differs) CO_TRY_VOID(co_await must(*secondary, {.command = Command::sync, .sync = {.full = true}}));
-    auto& primary = other(*secondary);
+    if (secondary->differs)
+      CO_TRY_VOID(co_await admin_.must(*secondary, {.command = Command::sync, .sync = {.full = true}}));
+    auto& primary = admin_.other(*secondary);
     auto& network = world_.network();
     auto& host = primary.site.user().host();
     if (rng_.chance(0.6)) network.limit_uplink(host, log_uniform(rng_, 20'000, 500'000));
@@ -564,122 +367,22 @@ class Failover {
       co_await world_.runtime().sleep(rng_.between(100ms, 2s));
       if (is_cut) network.partition({{&host}});
       Call demote{.command = Command::demote_force};
-      if (is_cut && co_await must(primary, {.command = Command::demote}))
+      if (is_cut && co_await admin_.must(primary, {.command = Command::demote}))
         ring_.violation("M3: a demotion succeeds without a mount that is cut off");
-      CO_TRY_VOID(co_await run_command(primary, demote));
+      CO_TRY_VOID(co_await admin_.run_command(primary, demote));
       CO_TRY_VOID(demote.result);
       if (is_cut && std::ranges::count(demote.unflushed, primary.site.user().options().name) == 0)
         ring_.violation("M3: a demotion does not name the mount that is cut off");
-      co_return co_await must(*secondary, {.command = Command::promote});
+      co_return co_await admin_.must(*secondary, {.command = Command::promote});
     };
     CO_TRY_VOID(
         co_await at_once(world_.runtime(), 2, 2, [&](std::size_t task) { return task == 0 ? write() : administer(); }));
-    count("switch-overs");
-    CO_TRY_VOID(co_await must(primary, {.command = Command::add}));
+    admin_.count("switch-overs");
+    CO_TRY_VOID(co_await admin_.must(primary, {.command = Command::add}));
     co_return co_await sync_and_compare(primary);
   }
 
-  // ---- Checks ----
-
-  awaitable<Result<void>> check_history(Side& side, Time began) {
-    CO_TRY(const auto settings, co_await side.site.settings());
-    std::vector<wire::Snapshot> snapshots;
-    CO_TRY_VOID(co_await side.site.audit([&](RingClient& client, FileSystem&) -> awaitable<Result<void>> {
-      CO_TRY(snapshots, co_await list_snapshots(client, side.site.dir));
-      co_return Result<void>();
-    }));
-    std::string names;
-    for (const auto& one : snapshots) names += fmt::format(" {}@{}", one.name(), one.at() / std::nano::den % 1000);
-    spdlog::debug("{} has{}", side.site.name(), names);
-    const auto wrong =
-        side.history.look({settings, side.site.dir, snapshots, began, world_.now(), side.keep.value_or(0), every_,
-                           std::exchange(side.has_lost_snapshots, false)});
-    if (!wrong.empty()) ring_.violation(fmt::format("M1: at {}, {}", side.site.name(), wrong));
-    co_return Result<void>();
-  }
-
-  void check_options(Side& side, const Call& call, const wire::RingSettings& before, const wire::RingSettings& after) {
-    const auto* record = find_mirror(after, side.site.dir);
-    if (record == nullptr || record->state() != wire::Mirror::SECONDARY) return;
-    const bool is_given =
-        call.options.keep == record->keep() && (call.command == Command::add || call.command == Command::set);
-    const bool is_new = mirror::state_of(before, side.site.dir) != State::secondary;
-    if (!is_given && side.keep && record->keep() != *side.keep)
-      ring_.violation(fmt::format("M1: --keep has become {} instead of {}", record->keep(), *side.keep));
-    if (!is_given && is_new && !side.keep && other(side).keep && sides_[0].recoveries + sides_[1].recoveries == 0 &&
-        record->keep() < *other(side).keep)
-      ring_.violation("M1: a new secondary keeps less than the former one");
-    side.keep = record->keep();
-  }
-
-  void check_verdict(Side& side, const Call& call, const wire::RingSettings& before, const wire::RingSettings& after) {
-    const auto *was = find_mirror(before, side.site.dir), *record = find_mirror(after, side.site.dir);
-    if (call.command == Command::sync && call.result) side.awaits_full_copy = false;
-    side.differs = side.differs || (call.differences > 0 && side.awaits_full_copy);
-    if (call.differences > 0 && !side.differs) ring_.violation("M2: verify finds differences in a sound copy");
-    if (side.differs && call.command == Command::promote && call.result &&
-        call.ended.record.ending() == wire::Mirror::PROMOTED)
-      ring_.violation("M2: a copy that differs is promoted without force");
-    if (was == nullptr || record == nullptr || record->state() != wire::Mirror::SECONDARY) side.differs = false;
-    // The checks of the commit then show whether it was repaired.
-    if (side.differs && record->verdict().differences() == 0) {
-      side.differs = false;
-      side.checked_base = 0;
-    }
-  }
-
-  awaitable<Result<void>> check_commit(Side& side, const wire::RingSettings& settings) {
-    const auto* record = find_mirror(settings, side.site.dir);
-    if (record == nullptr || record->state() != wire::Mirror::SECONDARY || !record->committed().has_snapshot() ||
-        side.differs)
-      co_return Result<void>();
-    const auto before = std::exchange(side.checked_base, record->base().id());
-    // A new secondary begins with an old snapshot, and a rollback makes a copy of one.
-    const bool is_old = record->committed().at() < record->added() || record->superseded() == before;
-    if (before == record->base().id() || (is_old && sides_[0].recoveries + sides_[1].recoveries > 0))
-      co_return Result<void>();
-    const auto original = co_await other(side).site.image(record->committed().snapshot().name());
-    if (original.code() == Errc::not_found) co_return Result<void>();
-    CO_TRY_VOID(original);
-    CO_TRY(const auto copy, co_await side.site.image(record->base().name()));
-    if (const auto wrong = swarm::first_difference(*original, copy, links_of(*record)); !wrong.empty())
-      ring_.violation("M2: in a commit " + wrong);
-    count("commits compared");
-    co_return Result<void>();
-  }
-
-  /// The side has become a secondary, so the other one is none any more.
-  awaitable<Result<void>> check_former_keys(Side& side) {
-    for (const auto& key : std::exchange(other(side).former_keys, {})) {
-      CO_TRY(const bool is_revoked, co_await side.site.is_revoked(key));
-      if (!is_revoked) ring_.violation("M4: a failback leaves a key of the former secondary valid");
-    }
-    co_return Result<void>();
-  }
-
-  awaitable<Result<void>> check_ending(Side& side, const Call& call, const wire::RingSettings& before) {
-    auto& former = other(side);
-    if (call.ended.record.has_source() && side.site.key)
-      ring_.violation("M4: the machine keeps its key to the former primary");
-    if (call.ended.record.has_source() && call.ended.keys)
-      for (const auto& key : side.keys) {
-        CO_TRY(const bool is_revoked, co_await former.site.is_revoked(key));
-        if (!is_revoked) ring_.violation("M4: a key of a mirror that has ended is still valid");
-        count("keys retired");
-      }
-    if (call.command != Command::promote || mirror::state_of(before, side.site.dir) != State::secondary ||
-        !call.ended.record.unflushed().empty())
-      co_return Result<void>();
-    // Whatever programs were told is written reaches the demoted directory now at the latest.
-    world_.network().limit_uplink(former.site.user().host(), 0);
-    std::ignore = co_await former.site.user().call([](FileSystem& files, CallNumber) { return files.sync_all(); });
-    CO_TRY(const auto original, co_await former.site.image());
-    CO_TRY(const auto copy, co_await side.site.image());
-    if (const auto wrong = swarm::first_difference(original, copy, links_of(call.ended.record)); !wrong.empty())
-      ring_.violation("M3: the state is not final: " + wrong);
-    count("final states compared");
-    co_return Result<void>();
-  }
+  // ---- Steps for single rules ----
 
   /// Snapshots of the copy show it at moments in the middle of a round.
   awaitable<Result<void>> watched_round() {
@@ -687,7 +390,7 @@ class Failover {
     CO_TRY_VOID(co_await sync_and_compare(*secondary));
     auto& site = secondary->site;
     CO_TRY(const auto before, co_await site.image());
-    CO_TRY_VOID(co_await change_tree(other(*secondary), 80));
+    CO_TRY_VOID(co_await change_tree(admin_.other(*secondary), 80));
     std::vector<wire::Snapshot> moments;
     bool is_over = false;
     const auto watch = [&](RingClient& client, FileSystem&) -> awaitable<Result<void>> {
@@ -706,8 +409,8 @@ class Failover {
     const auto sync = [&]() -> awaitable<Result<void>> {
       const AtEnd end([&] { is_over = true; });
       Call killed{.command = Command::sync, .sync = {.full = rng_.chance(0.15)}, .kill_after = random_kill()};
-      CO_TRY_VOID(co_await run_command(*secondary, killed));
-      co_return co_await must(*secondary, {.command = Command::sync});
+      CO_TRY_VOID(co_await admin_.run_command(*secondary, killed));
+      co_return co_await admin_.must(*secondary, {.command = Command::sync});
     };
     CO_TRY_VOID(co_await at_once(world_.runtime(), 2, 2,
                                  [&](std::size_t task) { return task == 0 ? site.audit(watch) : sync(); }));
@@ -718,7 +421,7 @@ class Failover {
         ring_.violation("M4: during a round, " + wrong);
       CO_TRY_VOID(
           co_await site.audit([&](RingClient& client, FileSystem&) { return remove_snapshot(client, moment); }));
-      count("moments of rounds examined");
+      admin_.count("moments of rounds examined");
     }
     co_return Result<void>();
   }
@@ -744,15 +447,15 @@ class Failover {
     }));
     secondary->differs = true;
     Call verify{.command = Command::verify};
-    CO_TRY_VOID(co_await run_command(*secondary, verify));
+    CO_TRY_VOID(co_await admin_.run_command(*secondary, verify));
     if (verify.differences == 0) ring_.violation("M2: verify does not find the damage");
-    count("damaged copies");
+    admin_.count("damaged copies");
     co_return verify.result;
   }
 
   /// The key of a third site's mirror tries to release each hold, with what the ring's settings show it.
   awaitable<Result<void>> try_other_key(Side& side) {
-    auto& intruder = other(side).site;
+    auto& intruder = admin_.other(side).site;
     CO_TRY(const auto before, co_await side.site.settings());
     CO_TRY(auto key, co_await side.site.issue_key());
     const auto own = std::exchange(intruder.key, std::move(key));
@@ -778,13 +481,11 @@ class Failover {
 
   const std::uint64_t seed_;
   Rng rng_ = Rng::derived(seed_, "failover");
-  const Duration every_ = std::chrono::seconds(5 + rng_.below(20));
+  Administrator admin_{rng_};  ///< The programs in the world use its sites until that ends.
+  std::deque<Side>& sides_ = admin_.sides;
   const std::size_t wrong_clock_ = rng_.below(2);  ///< With both clocks wrong, nobody could tell the time.
   Duration clock_error_{};
   bool is_paired_ = false;
-  swarm::Counts counts_;
-  /// The programs in the world use the sides until it ends.
-  std::deque<Side> sides_;
   RingWorld ring_{ring_options(seed_, rng_)};
   World& world_ = ring_.world();
 };
