@@ -29,7 +29,8 @@ awaitable<Result<bool>> compare_deeply(ViewedInode a, ViewedInode b) {
     co_return are_same_bytes(of_left, of_right);
   };
   CO_TRY(const auto difference, co_await differing_contents(a, b, compare));
-  co_return difference.empty();
+  const bool is_equal = difference.empty();
+  co_return is_equal;
 }
 }  // namespace
 

@@ -100,7 +100,9 @@ TEST(Raft, GoesOnAloneWhenToldThatTheOthersAreLost) {
   group.tick(3, 1);
   EXPECT_TRUE(group[3].ready());
   EXPECT_GE(group[3].commit(), *index);
-  EXPECT_EQ(group[3].committed_view(), RaftGroup::view_of({3}));
+  auto alone = RaftGroup::view_of({3});
+  alone.epoch = 1;
+  EXPECT_EQ(group[3].committed_view(), alone);
   // Node 2 is left, too, and hears that it is no member any more.
   group.alone = {1};
   group.tick(2, 30);

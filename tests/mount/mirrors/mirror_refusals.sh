@@ -63,7 +63,7 @@ chordfs snapshot restore /copies/data latest --to /restored
 is "the restored file" "$(cat "$b/restored/file")" second
 step "held snapshots stay until they are released"
 
-for name in $(site_a chordfs keys --json | field "' '.join(m['name'] for m in j['members'] if m['name'].startswith('mirror.'))"); do
+for name in $(site_a chordfs keys --json | field "' '.join(m['name'] for m in j['members'] if m['name'].startswith('mirror.') and not m['revoked'])"); do
   site_a chordfs revoke "$name" >/dev/null
 done
 echo third >"$a/renamed/file"

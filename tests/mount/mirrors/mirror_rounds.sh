@@ -60,7 +60,7 @@ is_exact
 lsattr "$b/data/dir/below/linked" | contains '^-*i' || fail "the immutable flag is missing"
 # These are the last two commits, and the first of this hour and perhaps of the last.
 history=$(find "$b/data/.snapshots" -mindepth 1 -maxdepth 1 | wc -l)
-[ "$history" -ge 3 ] && [ "$history" -le 4 ] || fail "the history has $history commits"
+[[ $history == [34] ]] || fail "the history has $history commits"
 chordfs mirror status
 status_text | contains 'behind the primary' || fail "status does not show the lag"
 for change in "touch $b/data/other" "rm $b/data/new" "chmod 0 $b/data/new" "tee $b/data/new" "mv $b/data/new $b" \

@@ -110,6 +110,7 @@ const std::map<std::string, Role> kTable = {
     {"operation/keys/enrol", Role::node},
     {"operation/keys/revoke", Role::admin},
     {"operation/keys/withdraw", Role::admin},
+    {"operation/keys/mirror_key", Role::ro},
     {"operation/keys/event", Role::node},
     // Read at one point of an arc's log.
     {"query/lookup", Role::ro},
@@ -149,7 +150,7 @@ const std::map<std::string, Role> kTable = {
     {"query/list_quotas", Role::ro},
     {"query/list_news", Role::node},
     {"query/settle", Role::ro},
-    {"query/find_leader", Role::node},
+    {"query/find_leader", Role::ro},
     {"query/list_history", Role::node},
     {"query/check_records", Role::ro},
 };

@@ -111,6 +111,7 @@ TEST(ReadOnlyDirectory, RefusesEachChangeUntilItIsPromoted) {
     mount.delegate();
     for (const bool is_read_only : {true, false}) {
       set_read_only(mount, mount.dir, is_read_only);
+      if (is_read_only && name == "mmap") ASSERT_TRUE(mount.run(mount.client.lease_holder->drain()));
       if (is_read_only) {
         EXPECT_FALSE(mount.try_write(0, "new"));
         EXPECT_EQ(mount.run(mount.files.restore({}, mount.dir, "new")).code(), Errc::read_only);
@@ -194,6 +195,8 @@ TEST_F(FileRefusals, AReadOnlyAncestorHoldsInAnOutageButNotForAnUnlinkedFile) {
   EXPECT_EQ(write(0, "new"), Errc::read_only);
   EXPECT_TRUE(run(files.write(source, 0, Bytes::copy("new"))));
   EXPECT_TRUE(run(files.sync_all()));
+  EXPECT_EQ(write(0, "old", Source::mapping), Errc::ok) << "the program may have changed the page long ago";
+  ASSERT_TRUE(run(client.lease_holder->drain()));
   EXPECT_EQ(write(0, "new", Source::mapping), Errc::read_only);
   EXPECT_FALSE(run(files.sync_all())) << "no program has heard that the page is lost";
 }

@@ -68,6 +68,10 @@ class ScriptedClient final : public ForwardingClient {
   }
   awaitable<Result<void>> sync(ArcNumber /*arc*/) override { co_return synced; }
   awaitable<Result<void>> sync_changes() override { co_return synced; }
+  void lease(LeaseHolder& holder) override {
+    lease_holder = &holder;
+    ForwardingClient::lease(holder);
+  }
   bool has_mirrors() const override { return knows_mirrors; }
 
   Hook before, after;  ///< The request fails with their error.
@@ -75,6 +79,7 @@ class ScriptedClient final : public ForwardingClient {
   std::optional<ArcNumber> arc_down;
   bool loses_answer = false, reads_short = false, copies_short = false, knows_mirrors = false, purges_trash = false;
   std::uint32_t extents_per_page = 0;
+  LeaseHolder* lease_holder = nullptr;
   Errc next_holders_error = Errc::ok;  ///< The holders of the next block keep refusing it.
   std::optional<std::uint64_t> free_bytes;
   Result<void> synced;

@@ -63,11 +63,15 @@ TEST(InterruptedCommand, SaysThatARestoredCopyIsIncomplete) {
   spdlog::set_level(spdlog::level::off);
   RingWorld ring({.arc_bits = 0});
   found_calmly(ring, 3);
-  testing::internal::CaptureStderr();
-  Visitor(ring).run([](FileSystem& files) -> awaitable<void> {
+  std::string said;
+  Visitor(ring).run([&](FileSystem& files) -> awaitable<void> {
     auto& client = dynamic_cast<RingClient&>(files.client());
     const auto old = (co_await files.make(kRootIno, "old", kNewDirectory, {})).value().ino();
-    for (int i = 0; i < 100; ++i) EXPECT_TRUE(co_await files.make(old, std::to_string(i), kNewDirectory, {}));
+    // The restore has to ask the ring for each attribute, so it is still at work when it is cancelled.
+    for (int i = 0; i < 100; ++i) {
+      const auto made = co_await files.make(old, std::to_string(i), kNewDirectory, {});
+      EXPECT_TRUE(co_await files.set_xattr(made.value().ino(), "user.a", "1", SetXattr::any));
+    }
     EXPECT_TRUE(co_await take_snapshot(client, old, "first"));
     cli::Undo undo;
     TaskGroup work(client.runtime());
@@ -75,10 +79,9 @@ TEST(InterruptedCommand, SaysThatARestoredCopyIsIncomplete) {
     while (work.size() > 0 && !co_await files.lookup(kRootIno, "new")) co_await client.runtime().sleep(100us);
     work.stop();
     co_await work.join();
-    co_await undo.run(files, [](const std::string& what, const Error&) { ADD_FAILURE() << what; });
+    co_await undo.run(files, [&](const std::string& what, const Error& error) { said += what + ": " + error.context; });
   });
-  const auto said = testing::internal::GetCapturedStderr();
-  EXPECT_TRUE(said.contains("could not complete /new: it may hold only a part")) << said;
+  EXPECT_TRUE(said.contains("complete /new: it may hold only a part")) << said;
 }
 
 }  // namespace

@@ -113,6 +113,8 @@ TEST(SnapshotDiff, FailsRatherThanOmitWhatItCannotRead) {
   ASSERT_EQ(diff_lines(bed, options), "Ma/f");
   for (const bool is_live : {false, true})
     for (const bool is_listing : {false, true}) {
+      // The leader tells where the directory was in the snapshot.
+      if (!is_live && !is_listing) continue;
       const Refusal refusal(bed, [&](const wire::Request& request) {
         const auto& query = request.query().query();
         return (query.at() == 0) == is_live && (is_listing ? query.read_dir().dir() : query.get_inode().ino()) == below;

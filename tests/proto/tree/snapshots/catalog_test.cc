@@ -339,6 +339,7 @@ TEST_F(Holds, OneForTheFailbackIsReleasedByTheFormerPrimaryWithoutItsSnapshot) {
   auto promoted = settings();
   promoted.mutable_holds(0)->clear_owner();
   promoted.mutable_holds(0)->set_former_owner(77);
+  put_level(records, kLevelCurrent);
   records.put(ring_settings_key(), serialize(promoted));
   EXPECT_EQ(edit(10, by_mirror(removal_of_first(), "")), Errc::not_permitted);
   auto release = by_mirror(removal_of_first(), "other");
