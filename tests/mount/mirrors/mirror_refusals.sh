@@ -88,27 +88,44 @@ wait_until "the round goes on" 120 chordfs mirror sync /copies/data
 same_tree "$a/renamed" "$b/copies/data"
 step "a full secondary keeps its last commit"
 
-mkdir -p "$b/former/team"
+mkdir "$b/former"
+echo sooner >"$b/former/late"
 echo shared >"$b/outside"
 ln "$b/outside" "$b/former/linked"
 site_a eval "$(chordfs invite mirror /former 2>/dev/null)"
 site_a chordfs mirror sync /former
 site_a chordfs mirror promote /former --force
-chordfs mirror demote /former
+mount_ring late b1
+python3 -c 'import mmap, os, pathlib, signal, sys
+with open(sys.argv[1], "r+b") as file:
+    pages = mmap.mmap(file.fileno(), 0)
+pages[:6] = b"strays"
+os.kill(int(sys.argv[3]), signal.SIGSTOP)
+pathlib.Path(sys.argv[2]).touch()
+signal.pause()' "$(at late)/former/late" "$work/is-dirty" "$(server_of late)" &
+writer=$!
+background+=("$writer")
+wait_until "the mount is frozen with a dirty page" 60 test -e "$work/is-dirty"
+chordfs mirror demote /former --force
 add_mirror /former
+fails_saying 'mirror' chordfs quota set /former --size 1M
 fails_saying 'Read-only file system' tee "$b/outside" <<<stray
 fails_saying 'Read-only file system' setfattr -n user.stray "$b/outside"
 chordfs mirror set /former --rate 10K
 head -c 2M /dev/urandom >"$a/former/slow"
 chordfs mirror sync /former >"$work/log/slow" 2>&1 &
 wait_until "the round is under way" 60 test -e "$b/former/slow"
-chordfs quota set /former/team --size 1M
+kill -s CONT "$(server_of late)"
+kill "$writer"
+wait "$writer" || true
+unmount_ring late
 chordfs mirror set /former --rate 0
 must_fail "a round with a foreign change" wait $!
-grep 'team was changed here' "$work/log/slow"
-chordfs mirror sync /former | contains diverged- || fail "the foreign change is not kept"
+grep 'late was changed here' "$work/log/slow"
+chordfs mirror sync /former
+is "the foreign write" "$(cat "$b"/former/.snapshots/diverged-*/late)" strays
 chordfs mirror verify /former
-step "a hard link from outside is read-only too; a foreign change during a round is kept, and not committed"
+step "a hard link from outside is read-only too; a late write during a round is kept, and not committed"
 
 block=$(find "$work/data/b1/blocks" -type f -size +1000k)
 for file in $block; do dd if=/dev/urandom of="$file" bs=4k seek=10 count=1 conv=notrunc status=none; done

@@ -101,6 +101,9 @@ awaitable<Result<int>> show_quotas(FileSystem& files, std::string below, bool as
 awaitable<Result<int>> change_quota(FileSystem& files, QuotaAsked asked, bool as_json) {
   auto& client = dynamic_cast<RingClient&>(files.client());
   CO_TRY(const auto dir, co_await resolve_directory(files, asked.path));
+  // A mirror has its primary's quotas.
+  if (const auto writable = co_await files.check_writable(dir.ino()); !writable)
+    co_return about(asked.path, writable.error());
   wire::Amount limit;
   if (asked.action == "set") {
     limit.set_bytes(asked.bytes.value_or(dir.quota().bytes()));
