@@ -169,12 +169,14 @@ class TreeSync {
   awaitable<Result<void>> sync_name(const Inode& dir, const Pair& pair) {
     const Place place{dir.copy.ino(), pair.name};
     Inode inode{.newer = pair.right, .found_in = pair.above};
-    CO_TRY(const bool is_broken, co_await has_broken_name(dir, pair));
+    CO_TRY(const bool is_broken, co_await is_broken_in(newer_, dir.newer, pair.name, pair.right));
+    has_broken_names_ = has_broken_names_ || is_broken;
     inode.is_detached = dir.is_detached || is_broken;
     if (inode.is_detached) co_return co_await replace(place, pair, std::move(inode));
+    CO_TRY(const bool was_broken, co_await is_broken_in(older_, dir.older, pair.name, pair.left));
     // A full copy keeps the directories, with their snapshots.
-    const bool stays =
-        is_incremental_ ? pair.left.ino() == pair.right.ino() : is_directory(pair.left) && is_directory(pair.right);
+    const bool stays = !was_broken && (is_incremental_ ? pair.left.ino() == pair.right.ino()
+                                                       : is_directory(pair.left) && is_directory(pair.right));
     if (stays) inode.older = pair.left;
     if (stays && is_unchanged(inode)) {
       forget_name(pair.path);
@@ -204,16 +206,10 @@ class TreeSync {
     co_return co_await sync_inode(pair.path, inode);
   }
 
-  awaitable<Result<bool>> has_broken_name(const Inode& dir, const Pair& pair) {
-    if (epoch_of_cut(newer_.cut()) == 0) co_return false;
-    bool is_known = true;
-    if (pair.right.ino() != 0) {
-      CO_TRY(is_known, co_await newer_.knows_name(pair.right, dir.newer.ino(), pair.name));
-      has_broken_names_ = has_broken_names_ || !is_known;
-    }
-    if (is_known && pair.left.ino() != 0) {
-      CO_TRY(is_known, co_await older_.knows_name(pair.left, dir.older.ino(), pair.name));
-    }
+  static awaitable<Result<bool>> is_broken_in(TreeView& view, const wire::Attr& dir, const std::string& name,
+                                              const wire::Attr& attr) {
+    if (epoch_of_cut(view.cut()) == 0 || attr.ino() == 0) co_return false;
+    CO_TRY(const bool is_known, co_await view.knows_name(attr, dir.ino(), name));
     co_return !is_known;
   }
 
@@ -226,7 +222,7 @@ class TreeSync {
     co_return co_await sync_inode(pair.path, inode);
   }
 
-  /// The index also lists files that were only read. A foreign change of these must not pass for the round's own.
+  /// The index may list files that are unchanged. A foreign change of these must not pass for the round's own.
   void forget_name(const std::string& path) {
     if (!wanted_) return;
     const auto [dir, name] = split_last(path);

@@ -62,7 +62,7 @@ std::string HistoryWatch::look(const Look& look) {
     const auto* hold = find_hold(look.settings, one.id());
     const bool is_own =
         mirror != nullptr && one.cut() <= mirror->base().cut() && (hold == nullptr || hold->owner() == 0);
-    if (is_own && is_commit(stem)) commits_.try_emplace(stem, made, one.cut());
+    if (is_own && is_commit(stem)) commits_[stem] = {made, one.cut()};
   }
 
   std::string wrong;
