@@ -58,7 +58,7 @@ awaitable<Result<void>> end_secondary(Site& site, Ino dir, Command command, cons
     if (command == Command::promote) TRY_VOID(check_verdict(*mirror));
     // The failback would take the two snapshots for equal.
     if (command != Command::rm && mirror->committed().has_snapshot() && check_verdict(*mirror) &&
-        find_hold(settings, mirror->base().id()) == nullptr) {
+        !has_broken_source(*mirror) && find_hold(settings, mirror->base().id()) == nullptr) {
       auto& hold = *settings.add_holds();
       *hold.mutable_snapshot() = mirror->base();
       *hold.mutable_former() = mirror->committed();

@@ -81,7 +81,10 @@ std::string HistoryWatch::look(const Look& look) {
     if (commit.made < oldest && look.now - oldest < (static_cast<int>(look.keep) - 2) * look.every)
       wrong = fmt::format("without {} the history reaches back only {} s", stem, (look.now - oldest) / 1s);
   }
-  std::erase_if(commits_, [&](const auto& one) { return !present.contains(one.first); });
+  // A clock that has jumped back may bring the same name again.
+  const auto is_absent = [&](const auto& one) { return !present.contains(one.first); };
+  std::erase_if(commits_, is_absent);
+  std::erase_if(first_seen_, is_absent);
 
   const auto is_gone = [&](const std::set<std::string>& pin) {
     return std::ranges::none_of(pin, [&](const auto& stem) { return present.contains(stem); });
