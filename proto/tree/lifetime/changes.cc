@@ -9,6 +9,7 @@
 #include "proto/tree/names/inode_names.h"
 #include "proto/tree/records/history.h"
 #include "proto/tree/records/keys.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/settings.h"
 
@@ -56,11 +57,15 @@ wire::QueryAnswer list_changes(const Records& records, const wire::ListChanges& 
       name.set_dir(number_in(key));
       name.set_hash(entry_name_in(key).hash);
     }
-    wire::Inode inode;
-    if (!key.starts_with('I') || number_in(key) == kRootIno || !load_inode(later, number_in(key), inode)) continue;
+    if (!key.starts_with('I') || number_in(key) == kRootIno) continue;
+    wire::Inode before, inode;
+    const bool existed = load_inode(earlier, number_in(key), before), exists = load_inode(later, number_in(key), inode);
     const auto& attr = inode.attr();
-    if (wire::Inode before; load_inode(earlier, attr.ino(), before) && is_same_but_for_atime(before.attr(), attr))
-      continue;
+    if (existed && exists && is_same_but_for_atime(before.attr(), attr)) continue;
+    // After `chordfs recover` an inode may have a further entry, through which it can lose a name whose entry stays.
+    if (existed && epoch_of_cut(query.from()) > 0)
+      for (auto& name : names_of(earlier, before.attr())) *answer.add_names() = std::move(name);
+    if (!exists) continue;
     auto names = names_of(later, attr);
     if (names.size() < (attr.type() == wire::FILE_DIRECTORY ? std::min(attr.nlink(), 1U) : attr.nlink()))
       return unknown_changes();
