@@ -209,6 +209,7 @@ class TreeSync {
   static awaitable<Result<bool>> is_broken_in(TreeView& view, const wire::Attr& dir, const std::string& name,
                                               const wire::Attr& attr) {
     if (epoch_of_cut(view.cut()) == 0 || attr.ino() == 0) co_return false;
+    if (attr.nlink() == 0) co_return true;
     CO_TRY(const bool is_known, co_await view.knows_name(attr, dir.ino(), name));
     co_return !is_known;
   }
@@ -244,13 +245,13 @@ class TreeSync {
   /// Takes the name away from the inode that had it before the round, unless that has happened.
   awaitable<Result<void>> vacate(const Place& place, const wire::Attr& older) {
     CO_TRY(const auto before, co_await entry_of(copy_, place));
-    bool is_needed = is_directory(older);
+    bool is_needed = is_directory(before);
     if (!is_needed && is_incremental_) {
       CO_TRY(const auto names, co_await names_in(newer_, older.ino()));
       is_needed = !names.empty();
     }
     Semaphore::Hold turn;
-    if (is_directory(older) || older.nlink() > 1) turn = co_await moving_.acquire();
+    if (is_directory(before) || older.nlink() > 1) turn = co_await moving_.acquire();
     CO_TRY(const auto now, co_await look_up(files_, place));
     if (now.ino() != before.ino() || now.ino() == 0) co_return Result<void>();
     CO_TRY_VOID(co_await staging_.unlock(now));

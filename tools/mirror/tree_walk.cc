@@ -38,6 +38,8 @@ awaitable<Result<void>> TreeWalk::for_each_name(const Pair& dir, const Selection
       co_return Result<void>();
     };
     CO_TRY_VOID(co_await at_once(runtime_, is_directory(dir.left) ? 2 : 1, 2, read));
+    // A snapshot does not preserve an inode that believes to lie outside, so the copy may have had it.
+    for (const auto& [name, ino] : left.lost) left.entries[name].set_ino(ino);
     // Both list names in the order of their hashes. What one page has beyond the other is read again.
     after = std::min(left.next.value_or(UINT64_MAX), right.next.value_or(UINT64_MAX));
     for (auto* page : {&left, &right})
