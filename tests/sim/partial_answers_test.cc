@@ -7,7 +7,7 @@
 #include "proto/wire/posix/names.h"
 #include "tests/sim/scenario_test.h"
 #include "tests/sim/two_mounts.h"
-#include "tools/mirror/foreign_changes.h"
+#include "tools/mirror/sync/foreign_changes.h"
 
 namespace chordfs {
 namespace {

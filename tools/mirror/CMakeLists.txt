@@ -1,5 +1,5 @@
 chordfs_library(chordfs_mirror_sync
-  SOURCES file_sync.cc foreign_changes.cc staging.cc transfer.cc tree_sync.cc tree_walk.cc
+  SOURCES sync/file_sync.cc sync/foreign_changes.cc sync/staging.cc sync/transfer.cc sync/tree_sync.cc sync/tree_walk.cc
   DEPENDS chordfs_tree_tools)
 
 chordfs_library(chordfs_mirror

@@ -6,7 +6,7 @@
 
 #include "proto/snapshots/compare.h"
 #include "tools/mirror/record.h"
-#include "tools/mirror/tree_walk.h"
+#include "tools/mirror/sync/tree_walk.h"
 
 namespace chordfs::mirror {
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "proto/client/ring_client.h"
-#include "tools/mirror/transfer.h"
+#include "tools/mirror/sync/transfer.h"
 
 namespace chordfs::mirror {
 

@@ -15,7 +15,7 @@
 #include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
 #include "tools/mirror/broken_names.h"
-#include "tools/mirror/foreign_changes.h"
+#include "tools/mirror/sync/foreign_changes.h"
 
 namespace chordfs::mirror {
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "tools/mirror/record.h"
-#include "tools/mirror/tree_sync.h"
+#include "tools/mirror/sync/tree_sync.h"
 
 namespace chordfs::mirror {
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A mirror's life cycle: what a round costs, a demotion with a frozen mount, keys and options across a switch-over, inner
+# A mirror's life cycle: what a round costs and shows, a demotion with a frozen mount, keys and options across a switch-over, inner
 # snapshots, and a primary that `chordfs recover` takes back in time.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
@@ -32,6 +32,22 @@ echo deep >"$a/p/$deep/file"
 site_a chordfs du /p >/dev/null
 is_below "requests for a change 200 levels down" "$(requests)" $((2 * idle))
 is "the deep file" "$(cat "$b/p/.snapshots/latest/$deep/file")" deep
+
+# Each directory gets a large file, which keeps the round inside it.
+mkdir -m 755 "$a/p/closing" "$a/p/vault" "$a/p/vault/leaving"
+chmod 700 "$a/p/vault"
+chordfs mirror sync /p
+chmod 700 "$a/p/closing"
+mv "$a/p/vault/leaving" "$a/p/public"
+for dir in closing public; do head -c 2M /dev/urandom >"$a/p/$dir/large"; done
+chordfs mirror set /p --rate 10K
+chordfs mirror sync /p &
+wait_until "the round is in both directories" 120 test -e "$b/p/closing/large" -a -e "$b/p/public/large"
+is "the modes during a round" "$(stat -c %a "$b/p/closing" "$b/p/public" "$b/p/public/large" | xargs)" "700 0 600"
+chordfs mirror set /p --rate 90M
+wait $!
+is "the modes after it" "$(stat -c %a "$b/p/closing" "$b/p/public" | xargs)" "700 755"
+step "permissions narrow before the contents change, and widen afterwards"
 
 site_a chordfs snapshot /p/home/anna before-leaving
 site_a mount_ring frozen a1

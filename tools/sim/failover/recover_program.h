@@ -14,9 +14,9 @@ namespace chordfs::failover {
 
 class RecoverProgram final : public Program {
  public:
-  RecoverProgram(Runtime& runtime, Transport& transport, std::vector<Endpoint> via, std::set<Endpoint> lost,
+  RecoverProgram(Runtime& runtime, Transport& transport, const std::vector<Endpoint>& via, std::set<Endpoint> lost,
                  std::optional<Result<void>>& outcome)
-      : client_(runtime, transport, std::move(via)), lost_(std::move(lost)), outcome_(outcome) {}
+      : client_(runtime, transport, via), lost_(std::move(lost)), outcome_(outcome) {}
 
   awaitable<void> run() override {
     constexpr int kAttempts = 60;

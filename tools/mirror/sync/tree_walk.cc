@@ -1,4 +1,4 @@
-#include "tools/mirror/tree_walk.h"
+#include "tools/mirror/sync/tree_walk.h"
 
 #include <algorithm>
 #include <utility>
@@ -14,7 +14,7 @@ namespace chordfs::mirror {
 namespace {
 TUNABLE(std::uint32_t, kMirrorPageEntries, 512, 1);
 
-/// Broken names can make a loop (broken_names.h).
+/// Broken names can make a loop (../broken_names.h).
 bool lies_above(const wire::Attr& attr, const TreeWalk::Pair& dir) {
   for (const auto* one = &dir; one != nullptr; one = one->above)
     if (one->right.ino() == attr.ino()) return true;

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "fuse/fs/filesystem.h"
-#include "tools/mirror/transfer.h"
+#include "tools/mirror/sync/transfer.h"
 
 namespace chordfs::mirror {
 

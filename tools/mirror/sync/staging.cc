@@ -1,4 +1,4 @@
-#include "tools/mirror/staging.h"
+#include "tools/mirror/sync/staging.h"
 
 #include <fmt/format.h>
 

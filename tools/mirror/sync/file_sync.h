@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "proto/snapshots/map_cursor.h"
-#include "tools/mirror/staging.h"
+#include "tools/mirror/sync/staging.h"
 
 namespace chordfs::mirror {
 

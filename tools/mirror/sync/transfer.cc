@@ -1,4 +1,4 @@
-#include "tools/mirror/transfer.h"
+#include "tools/mirror/sync/transfer.h"
 
 #include <algorithm>
 #include <utility>

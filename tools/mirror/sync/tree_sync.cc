@@ -1,4 +1,4 @@
-#include "tools/mirror/tree_sync.h"
+#include "tools/mirror/sync/tree_sync.h"
 
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
@@ -20,8 +20,8 @@
 #include "proto/wire/posix/amount.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
-#include "tools/mirror/file_sync.h"
-#include "tools/mirror/tree_walk.h"
+#include "tools/mirror/sync/file_sync.h"
+#include "tools/mirror/sync/tree_walk.h"
 #include "tools/tree/attributes.h"
 
 namespace chordfs::mirror {

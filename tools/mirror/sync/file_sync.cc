@@ -1,4 +1,4 @@
-#include "tools/mirror/file_sync.h"
+#include "tools/mirror/sync/file_sync.h"
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #pragma once
-// sync_tree() changes a copy of one snapshot into a copy of another (README.md, "A round"). After an interruption it is
-// called again with the same arguments, and goes on. Thread: the Runtime's. Errors: they name the path.
+// sync_tree() changes a copy of one snapshot into a copy of another (../README.md, "A round"). After an interruption it
+// is called again with the same arguments, and goes on. Thread: the Runtime's. Errors: they name the path.
 
 #include <cstdint>
 #include <map>
@@ -10,7 +10,7 @@
 
 #include "fuse/fs/filesystem.h"
 #include "proto/client/ring_client.h"
-#include "tools/mirror/transfer.h"
+#include "tools/mirror/sync/transfer.h"
 
 namespace chordfs::mirror {
 
@@ -31,7 +31,7 @@ struct SyncTask {
 using SyncedNames = std::optional<std::map<std::string, std::set<std::uint64_t>>>;
 struct Synced {
   SyncedNames names;
-  bool has_broken_names = false;  ///< The source has some (broken_names.h), and its index misses their changes.
+  bool has_broken_names = false;  ///< The source has some (../broken_names.h), and its index misses their changes.
 };
 awaitable<Result<Synced>> sync_tree(SyncTask task, Transfer& transfer);
 

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "proto/snapshots/tree_view.h"
-#include "tools/mirror/transfer.h"
+#include "tools/mirror/sync/transfer.h"
 
 namespace chordfs::mirror {
 

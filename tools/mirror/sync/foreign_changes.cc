@@ -1,4 +1,4 @@
-#include "tools/mirror/foreign_changes.h"
+#include "tools/mirror/sync/foreign_changes.h"
 
 #include <fmt/format.h>
 
@@ -8,7 +8,7 @@
 #include "proto/snapshots/compare.h"
 #include "proto/snapshots/tree_diff.h"
 #include "proto/wire/posix/names.h"
-#include "tools/mirror/tree_walk.h"
+#include "tools/mirror/sync/tree_walk.h"
 
 namespace chordfs::mirror {
 
