@@ -185,7 +185,11 @@ awaitable<Result<std::optional<std::string>>> TreeView::path_of(std::uint64_t di
   for (std::set<std::uint64_t> seen; dir != top_ && !known_.contains(dir);) {
     std::optional<wire::QueryAnswer> found;
     if (dir != kRootIno && seen.insert(dir).second) {
-      CO_TRY(found, co_await inode(dir));
+      if (const auto read = unplaced_.find(dir); read != unplaced_.end()) {
+        *found.emplace().mutable_inode()->mutable_attr() = read->second;
+      } else {
+        CO_TRY(found, co_await inode(dir));
+      }
     }
     const bool is_linked = found && found->inode().attr().nlink() > 0;
     if (!is_linked || !found->inode().attr().has_name_hash()) {
@@ -194,6 +198,7 @@ awaitable<Result<std::optional<std::string>>> TreeView::path_of(std::uint64_t di
       break;
     }
     way.push_back(found->inode().attr());
+    if (cut_ != 0) unplaced_.try_emplace(dir, way.back());
     dir = way.back().parent();
   }
   auto path = dir == top_ || known_.at(dir) ? std::optional(known_path(dir)) : std::nullopt;
@@ -207,6 +212,7 @@ awaitable<Result<std::optional<std::string>>> TreeView::path_of(std::uint64_t di
       place.set_hash(way.back().name_hash());
       CO_TRY(*directory.mutable_name(), co_await name_in(std::move(place), directory.dir()));
     }
+    unplaced_.erase(directory.dir());
     if (path && !directory.name().empty()) {
       path->append(path->empty() ? "" : "/").append(directory.name());
       add_directory(std::move(directory));

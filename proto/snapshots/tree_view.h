@@ -85,6 +85,8 @@ class TreeView {
   std::vector<wire::DirectoryName> inside_;
   /// This has a directory's place in `inside_`, or nothing if it lies outside. The top is not listed.
   std::map<std::uint64_t, std::optional<std::size_t>> known_;
+  /// These directories were read on the way up and are not placed yet. A path_of() that has failed resumes with them.
+  std::map<std::uint64_t, wire::Attr> unplaced_;
   DirectoryReader directories_{client_, cut_, top_};
   bool lacks_names_ = false;
 };

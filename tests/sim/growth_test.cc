@@ -298,6 +298,44 @@ TEST(Growth, RemovingASnapshotAndADiffDoNotFollowTheFiles) {
   expect_no_growth(small.second, large.second);
 }
 
+/// The leader needs several requests' time for the deep path.
+TEST(Growth, ADiffsRequestsDoNotFollowTheDepth) {
+  const auto requests_with = [](int depth) {
+    GrowthBed bed(3, {.arc_bits = 2});
+    auto dir = bed.make_volumes(1).front();
+    DiffOptions diff{.dir = dir};
+    bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
+      for (int level = 0; level < depth; ++level) {
+        CO_TRY(const auto below, co_await files.make(dir, "d", kNewDirectory, {}));
+        dir = below.ino();
+      }
+      CO_TRY_VOID(co_await files.sync_directory(dir));
+      CO_TRY(const auto older, co_await take_snapshot(ring_client_of(files), diff.dir, "older"));
+      CO_TRY_VOID(co_await write_files(files, dir, 1));
+      CO_TRY_VOID(co_await files.sync_directory(dir));
+      CO_TRY(const auto newer, co_await take_snapshot(ring_client_of(files), diff.dir, "newer"));
+      diff.older = older.cut();
+      diff.newer = newer.cut();
+      co_return Result<void>();
+    });
+    bed.wait(60s);
+    bed.ring().world().network().options().latency = [](const SimHost&, const SimHost&) { return 500us; };
+    std::uint64_t requests = 0;
+    bed.run([&](FileSystem& files) -> awaitable<Result<void>> {
+      const auto& calls = ring_client_of(files).counters().calls;
+      const auto before = calls;
+      CO_TRY(const auto differences, co_await diff_trees(files.client(), diff));
+      requests = calls - before;
+      EXPECT_EQ(std::ranges::count(differences, Difference::Kind::added, &Difference::kind), 1);
+      co_return Result<void>();
+    });
+    return requests;
+  };
+  const auto shallow = requests_with(20);
+  EXPECT_GT(shallow, 0);
+  EXPECT_LE(requests_with(200), 2 * shallow);
+}
+
 void expect_diff_to_see_dirty_changes(Duration block_write) {
   GrowthBed bed(3, {.arc_bits = 3, .disk = {.latency = {.put_file = block_write}}});
   const auto dir = bed.make_volumes(1).front();

@@ -3,7 +3,6 @@
 
 #include "daemon/node/metadata/tree_service.h"
 #include "daemon/node/shared/propose.h"
-#include "daemon/node/snapshots/change_filter.h"
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
@@ -195,7 +194,7 @@ awaitable<Result<wire::QueryAnswer>> TreeService::query_of_leader(ArcNumber arc,
     case wire::Query::kListChanges: {
       const auto until = runtime_.now() + (within / 2);
       CO_TRY(auto page, co_await ask(arcs_, arc, query, within, confirmed));
-      co_await filter_changes(client_, query.list_changes(), page, until);
+      co_await change_filter_.filter(client_, arc, query.list_changes(), page, until);
       co_return page;
     }
     default:

@@ -28,6 +28,7 @@
 #include "daemon/node/shared/ring_clock.h"
 #include "daemon/node/shared/settings_watch.h"
 #include "daemon/node/shared/soft_state.h"
+#include "daemon/node/snapshots/change_filter.h"
 #include "daemon/node/snapshots/cut_gate.h"
 #include "daemon/node/snapshots/live_cuts.h"
 #include "daemon/node/snapshots/snapshot_taker.h"
@@ -196,6 +197,7 @@ class TreeService {
   NameWalk name_walk_;
   CutGate gate_;
   LiveCuts live_cuts_{client_, settings_};
+  ChangeFilter change_filter_;
   SnapshotTaker taker_;
   Trimmer trimmer_;
   /// A job may use those before it, so they are stopped in reverse order.

@@ -494,7 +494,7 @@ class Failover {
 void play(std::uint64_t seed, const std::function<void(RingWorld&, const swarm::Counts&)>& report) {
   const swarm::Thresholds thresholds(seed, [](std::string_view name) {
     return name.starts_with("kMirror") || name == "kChangesPerPage" || name == "kDirectoriesPerPageMax" ||
-           name == "kComparedBytesMax";
+           name == "kPageAttemptsMax" || name == "kComparedBytesMax";
   });
   Failover failover(seed);
   failover.run();
