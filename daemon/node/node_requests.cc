@@ -94,12 +94,8 @@ awaitable<Result<void>> add_file_counts(Runtime& runtime, Arcs& arcs, wire::Stat
 
 awaitable<Reply> Node::handle(Request request, Sender sender) {
   // `chordfs status` is the one thing that is answered, so that it can say what is wrong.
-  if (transport_.is_offline() && !request.header.has_status()) {
-    auto refusal = LocalTransport::offline();
-    // After any other reply a client would keep this node as the arc's leader.
-    if (led_arc(request.header)) refusal.code = Errc::not_owner;
-    co_return error_reply(refusal);
-  }
+  if (transport_.is_offline() && !request.header.has_status())
+    co_return error_reply(refusal_while_down(request.header, LocalTransport::offline()));
   if (keys_.is_unknown(sender))
     if (auto known = co_await keys_.look_up(sender); !known) co_return error_reply(known.error());
   if (auto refused = keys_.refusal(sender, request.header)) co_return error_reply(*refused);

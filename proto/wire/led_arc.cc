@@ -65,4 +65,9 @@ std::optional<std::uint32_t> led_arc(const wire::Request& request) {
   return std::nullopt;
 }
 
+Error refusal_while_down(const wire::Request& request, Error reason) {
+  if (led_arc(request)) reason.code = Errc::not_owner;
+  return reason;
+}
+
 }  // namespace chordfs

@@ -141,7 +141,7 @@ awaitable<void> Incoming::answer(std::shared_ptr<Incoming> self, std::uint64_t c
     co_return;
   }
   if (!handler) {
-    self->reply(call, error_reply({led_arc(request.header) ? Errc::not_owner : Errc::busy, "this node is starting"}));
+    self->reply(call, error_reply(refusal_while_down(request.header, {Errc::busy, "this node is starting"})));
     co_return;
   }
   auto answer = co_await handler(std::move(request), self->link_.other());
