@@ -69,7 +69,8 @@ awaitable<void> ChangeFilter::filter(Client& client, ArcNumber arc, const wire::
 
   if (from.lacks_names()) co_return;
   if (progress->ran_out && ++progress->attempts < kPageAttemptsMax && unfinished_.size() < kUnfinishedPagesMax) {
-    unfinished_.insert_or_assign(key, progress);
+    // A retry that ran beside its original began afresh, and must not replace the longer work.
+    if (auto& saved = unfinished_[key]; !saved || saved->attempts < progress->attempts) saved = progress;
     page.clear_names();
     page.set_end(false);
     page.set_go_on_from(asked.after());
