@@ -243,12 +243,19 @@ awaitable<void> Coherence::give_back(Recall recall) {
 awaitable<Result<void>> Coherence::drain() {
   while (!started_) co_await starts_.wait();
   core_.ancestors.forget();
+  // A create that has passed its check may still add a handle.
+  co_await core_.changes.wait_for_earlier();
   std::vector<std::shared_ptr<InodeState>> written;
   for (const auto& [ino, inode] : core_.inodes.all())
     if (inode->write_handles > 0) written.push_back(inode);
   for (const auto& inode : written) {
+    if (core_.lacks_attr(*inode))
+      if (const auto attr = co_await core_.metadata.get_attr(inode->ino); attr.code() != Errc::bad_handle)
+        CO_TRY_VOID(attr);
     const auto writable = co_await core_.ancestors.check_writable(inode->attr);
     if (writable.code() != Errc::read_only) CO_TRY_VOID(writable);
+    // The file may have been writable again since the last drain.
+    inode->is_drained = false;
     if (!writable) co_await core_.drop_pages(inode->ino);
     inode->is_drained = !writable;
   }

@@ -108,7 +108,10 @@ Handle Files::add(std::shared_ptr<InodeState> inode, CallNumber call, Access acc
 void Files::inherit(Memo memo) {
   const auto what = memo.head().handle();
   add(acquire(what.ino()), what, std::move(memo));
-  core_.inodes.find(what.ino())->is_inherited = true;
+  auto& inode = *core_.inodes.find(what.ino());
+  inode.is_inherited = true;
+  // The earlier worker may have drained it.
+  inode.is_drained = true;
 }
 
 void Files::skip_earlier_losses() {
@@ -278,9 +281,8 @@ awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inod
   if (const auto& taken = inode->written.all();
       call != 0 && core_.memos.generation() > 0 && !taken.empty() && taken.back().head().call() == call)
     co_return Quotas::Charge();
-  // The program has changed a mapped page earlier, and could not be told. An earlier worker may have drained the file.
-  if (source != Source::mapping || inode->is_drained || core_.memos.generation() > 0)
-    CO_TRY_VOID(co_await core_.ancestors.check_writable(inode->attr));
+  // The program has changed a mapped page earlier, and could not be told.
+  if (source != Source::mapping || inode->is_drained) CO_TRY_VOID(co_await core_.ancestors.check_writable(inode->attr));
   co_return co_await quotas_.charge_bytes(std::move(inode), offset, bytes);
 }
 

@@ -272,16 +272,21 @@ awaitable<void> Operations::create_unnamed(Request request, Ino dir, NewObject o
 
 awaitable<Result<Opened>> Operations::open_file(Ino ino, int flags, CallNumber call) {
   CO_TRY(auto opened, co_await files_.open(ino, call, access_of(flags)));
-  if (access_of(flags) == Access::read_write) co_await sizes_.admit_writer(ino);
-  if (may_open(opened.attr.flags(), flags)) co_return opened;
+  Result<void> may;
+  if (access_of(flags) == Access::read_write) {
+    co_await sizes_.admit_writer(ino);
+    // The handle exists already, so a concurrent drain either finds it or makes this check fail.
+    may = co_await files_.check_writable(ino);
+  }
+  if (may && !may_open(opened.attr.flags(), flags))
+    may = Error{Errc::not_permitted, "the file is immutable or append-only"};
+  if (may) co_return opened;
   co_await files_.release(opened.handle);
-  co_return Error{Errc::not_permitted, "the file is immutable or append-only"};
+  co_return may.error();
 }
 
 awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, bool maps_direct_files) {
   const auto access = access_of(info.flags);
-  if (access == Access::read_write)
-    if (const auto may = co_await files_.check_writable(ino); !may) co_return request.fail(may.error());
   const auto opened = co_await open_file(ino, info.flags, request.number());
   if (!opened) co_return request.fail(opened.error());
   describe(info, *opened, request.number(), maps_direct_files);

@@ -52,9 +52,15 @@ step "permissions narrow before the contents change, and widen afterwards"
 site_a chordfs snapshot /p/home/anna before-leaving
 site_a mount_ring frozen a1
 head -c 4096 /dev/zero >"$a/p/mapped"
+kill -s KILL "$(server_of a)"
+stat "$a/p/mapped" >/dev/null
 python3 -c 'import mmap, pathlib, signal, sys
 with open(sys.argv[1], "r+b") as file:
     pages = mmap.mmap(file.fileno(), 0)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+pages[:6] = b"sooner"
+pathlib.Path(sys.argv[2] + "-first").touch()
+signal.sigwait([signal.SIGUSR1])
 pages[:6] = b"mapped"
 log = open(sys.argv[3], "ab", buffering=0)
 log.write(b"dirty")
@@ -62,6 +68,12 @@ pathlib.Path(sys.argv[2]).touch()
 signal.pause()' "$a/p/mapped" "$work/is-mapped" "$(at frozen)/p/log" &
 mapper=$!
 background+=("$mapper")
+wait_until "a program has a dirty page" 60 test -e "$work/is-mapped-first"
+site_a chordfs mirror demote /p
+is "a page that a restarted worker has drained" "$(site_a chordfs cat /p/mapped | head -c 6)" sooner
+site_a chordfs mirror promote /p --force
+for name in a frozen; do wait_until "the directory is writable again" 60 touch "$(at $name)/p/log"; done
+kill -s USR1 "$mapper"
 wait_until "a program has a dirty page in one mount, and dirty data in the other" 60 test -e "$work/is-mapped"
 kill -s STOP "$(server_of frozen)"
 fails_saying "Not answering: .*$(at frozen)" site_a chordfs mirror demote /p
