@@ -153,7 +153,7 @@ class NewSecondary {
       REACHED("promoted directory follows its former primary again");
       continue_from(hold.snapshot(), remote, hold.former().at());
     }
-    if (resumes() && mirror_.failback() == 0) {
+    if (resumes() && (mirror_.failback() == 0 || mirror_.failback() == former_->failback())) {
       mirror_.set_failback(former_->failback());
       mirror_.set_failback_owner(former_->failback_owner());
     }

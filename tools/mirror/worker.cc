@@ -43,9 +43,12 @@ void forget_source_snapshot(wire::Mirror& mirror) {
   mirror.clear_next();
 }
 
+bool keeps_base(const wire::Mirror& mirror) {
+  return std::ranges::count(mirror.kept(), mirror.base().id(), &wire::Snapshot::id) > 0;
+}
+
 void keep_base(wire::Mirror& mirror) {
-  if (std::ranges::count(mirror.kept(), mirror.base().id(), &wire::Snapshot::id) == 0)
-    *mirror.add_kept() = mirror.base();
+  if (!keeps_base(mirror)) *mirror.add_kept() = mirror.base();
 }
 }  // namespace
 
@@ -168,7 +171,11 @@ awaitable<Result<void>> Worker::check_own_base() {
     co_return co_await update([&](wire::Mirror& mirror) { mirror.set_sound_epoch(epoch); });
   REACHED("secondary is recovered");
   const bool is_commit = has_commit(record_) && !record_.dirty();
-  CO_TRY(auto present, co_await take_local_snapshot(name_stem(kRecovered, record_, runtime_.wall_now())));
+  auto present = record_.base();
+  // An attempt that has failed to remove the broken names has kept the directory already.
+  if (is_stale || !record_.is_recovered() || !keeps_base(record_)) {
+    CO_TRY(present, co_await take_local_snapshot(name_stem(kRecovered, record_, runtime_.wall_now())));
+  }
   const auto adopt = [&](wire::Mirror& mirror) {
     forget_source_snapshot(mirror);
     if (!is_commit) mirror.mutable_committed()->clear_at();
@@ -320,8 +327,11 @@ awaitable<Result<void>> Worker::roll_back() {
   transfer_.set_rate(0);
   // Restored files are new inodes, so the old snapshot cannot be the next round's base.
   const auto base = record_.base();
+  // Nobody would remove a second snapshot with the name of a kept one.
+  auto stem =
+      base.name().starts_with(kRecovered) ? name_stem(kUnfinished, record_, runtime_.wall_now()) : stem_of(base);
   co_return co_await sync_and_commit(
-      {client_, present, base, client_, site_.files, present, record_.sound_epoch() < epoch}, stem_of(base),
+      {client_, present, base, client_, site_.files, present, record_.sound_epoch() < epoch}, std::move(stem),
       [&](wire::Mirror& mirror, const Synced&) { mirror.set_superseded(base.id()); });
 }
 
