@@ -49,10 +49,9 @@ std::string kept_text(const std::string& name) {
                      printable(name));
 }
 
-awaitable<Result<SecondaryFacts>> facts_of(RingClient& client, const wire::Mirror& mirror) {
+awaitable<Result<SecondaryFacts>> facts_of(RingClient& client, const wire::Mirror& mirror, std::uint64_t epoch) {
   SecondaryFacts facts;
   CO_TRY(facts.is_working, co_await mirror::is_session_alive(client, mirror.worker()));
-  CO_TRY(const auto epoch, co_await recovery_epoch(client));
   facts.is_recovered = mirror.is_recovered() || epoch_of_cut(mirror.base().cut()) < epoch;
   CO_TRY(facts.kept, co_await kept_snapshots(client, mirror));
   co_return facts;
@@ -157,6 +156,7 @@ awaitable<Result<int>> show_mirrors(RingClient& client, Ino dir, bool as_json) {
   CO_TRY(const auto settings, co_await read_settings(client));
   CO_TRY(const auto now, co_await ring_time(client));
   MirrorReport report{.now = now.latest};
+  std::optional<Result<std::uint64_t>> epoch;
   for (const auto& mirror : settings.mirrors()) {
     if (dir != 0 && dir != mirror.dir()) continue;
     const auto path = (co_await known_path(client, mirror.dir())).value_or(mirror.path());
@@ -164,8 +164,15 @@ awaitable<Result<int>> show_mirrors(RingClient& client, Ino dir, bool as_json) {
       add_read_only(report, path, mirror, mirror::state_of(settings, mirror.dir()));
       continue;
     }
-    CO_TRY(const auto facts, co_await facts_of(client, mirror));
+    if (!epoch) epoch = co_await recovery_epoch(client);
+    CO_TRY(const auto facts, co_await facts_of(client, mirror, epoch->value_or(epoch_of_cut(settings.last_cut()))));
     add_secondary(report, path, mirror, facts);
+  }
+  // The recovery point matters most when the ring is in trouble, so it is shown all the same.
+  if (epoch && !*epoch) {
+    report.is_well = false;
+    report.text += fmt::format("Some arcs of this ring do not answer: see chordfs status ({})\n",
+                               printable(epoch->error().context));
   }
   for (const auto& hold : settings.holds()) {
     const auto held = hold.snapshot().dir();
