@@ -16,7 +16,7 @@ _chordfs_options() {  # The options of a subcommand.
     files) echo --help --via --plain --json --below ;;
     locate) echo --help --via --plain --json --trace ;;
     verify) echo --help --via --plain --json --quick ;;
-    can-stop) echo --help --via --plain --json --zone --host ;;
+    can-stop) echo --help --via --plain --json --zone --host --any ;;
     maintenance) echo --help --via --plain --json --zone --host --for --end --force ;;
     leave) echo --help --via --plain --force --no-wait --cancel ;;
     csi) echo --help --via --plain ;;

@@ -29,18 +29,35 @@ json::object to_json(const std::vector<NodeHealth>& nodes, const StopAdvice& adv
           {"endpoints", std::move(endpoints)}};
 }
 
+int report(const std::vector<NodeHealth>& nodes, const StopAdvice& advised, const std::string& text, bool as_json) {
+  if (as_json)
+    print_json(to_json(nodes, advised));
+  else
+    fmt::print("{}\n", text);
+  return advised.may() ? kDone : kFailed;
+}
+
 awaitable<Result<int>> answer(RingClient& client, NodeChoice asked, bool as_json) {
   CO_TRY(const auto health, co_await look_at_health(client));
   CO_TRY(const auto nodes, find_chosen(health, asked));
   const auto advised = advice_on(health, nodes);
-  if (as_json)
-    print_json(to_json(nodes, advised));
-  else
-    fmt::print("{}\n", advice_text(health, nodes, advised));
-  co_return advised.may() ? kDone : kFailed;
+  co_return report(nodes, advised, advice_text(health, nodes, advised), as_json);
 }
 
-int can_stop(NodeChoice asked, Shared shared) {
+awaitable<Result<int>> answer_for_any(RingClient& client, bool as_json) {
+  CO_TRY(const auto health, co_await look_at_health(client));
+  for (const auto& node : health.nodes)
+    if (const auto advised = advice_on(health, {node}); !advised.may())
+      co_return report({node}, advised, advice_text(health, {node}, advised), as_json);
+  // A node that is in no arc may stop even if it reaches no other.
+  if (health.nodes.empty() || health.can_lose() < 1)
+    co_return Error{Errc::unavailable, "the ring can lose no node now: see chordfs status"};
+  co_return report(health.nodes, {}, "any one node can stop: every arc keeps its majority", as_json);
+}
+
+int can_stop(NodeChoice asked, bool any, Shared shared) {
+  if (any && !asked.empty()) return wrong_usage(shared, "--any takes no node, host or zone");
+  if (any) return with_client(shared, [&](RingClient& client) { return answer_for_any(client, shared.json); });
   if (asked.empty()) asked.nodes.push_back(node_of_machine());
   if (!asked.nodes.empty() && asked.nodes[0].empty()) return wrong_usage(shared, "NODE is required");
   if (!asked.nodes.empty()) prefer_to_enter_by(asked.nodes[0], shared);
@@ -51,6 +68,7 @@ int can_stop(NodeChoice asked, Shared shared) {
 
 void add_can_stop(Program& program) {
   auto asked = std::make_shared<NodeChoice>();
+  auto any = std::make_shared<bool>();
   const auto sub = add(
       program,
       {.name = "can-stop",
@@ -58,12 +76,13 @@ void add_can_stop(Program& program) {
        .example = "chordfs can-stop 6001 && systemctl restart chordfs-node",
        .json = "one object: endpoint (the first), can_stop (bool), arcs_without_majority, waited_for[], endpoints[].\n"
                "Exits with 0 if they can stop, with 1 if not"},
-      [asked](const Shared& shared) { return can_stop(*asked, shared); });
+      [asked, any](const Shared& shared) { return can_stop(*asked, *any, shared); });
   sub.option("NODE", asked->nodes,
              "PORT, HOST:PORT, or the first digits of the node's ID (default: this machine's node)")
       .check(wrong_node);
   sub.option("--zone", asked->zone, "All nodes of this zone").value_name("LABEL");
   sub.option("--host", asked->host, "All nodes of this machine").value_name("LABEL");
+  sub.flag("--any", *any, "Any one node; the answer is about the first that cannot stop");
 }
 
 }  // namespace chordfs::cli
