@@ -180,6 +180,8 @@ std::expected<NodeOptions, int> parse_options(int argc, char** argv) {
       .value_name("ID");
   arguments.flag("--new-ring-key", options.new_ring_key,
                  "Create new keys for a ring whose keys are all lost; every member must then be invited again");
+  arguments.flag("--no-rejoin", options.no_rejoin,
+                 "Refuse to join again after `chordfs leave`, for supervisors that restart whatever has ended");
   arguments.flag("--plain", options.plain,
                  "Join a ring that has no keys, although this user has a key for another ring");
   arguments

@@ -30,6 +30,7 @@ struct NodeOptions {
   std::string ring;             ///< --ring, as parse_ring gives it; empty: any.
   bool new_ring = false;
   bool new_ring_key = false;
+  bool no_rejoin = false;
   bool plain = false;                     ///< Calls a ring without keys, though this user has a key of another.
   std::string command;                    ///< This command line, for a shell.
   std::vector<std::string> of_new_rings;  ///< Options that were given and that only a new ring takes.

@@ -130,6 +130,9 @@ awaitable<Result<Prepared>> prepare(Runtime& runtime, Transport& transport, Guar
     prepared.served_at = std::move(belongs.served_at);
     co_return prepared;
   }
+  if (belongs.left && options.no_rejoin)
+    co_return Error{Errc::not_permitted, fmt::format("this node has left its ring: to join as a new node, empty {}",
+                                                     printable(options.data.string()))};
   const auto lost_disks = belongs.left ? std::vector<std::string>() : inherit_from_replaced_store(options);
   std::optional<Endpoint> peer;
   if (!options.peers.empty()) peer = co_await wait_for_peer(runtime, transport, options);
