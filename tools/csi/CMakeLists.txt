@@ -43,6 +43,14 @@ chordfs_library(chordfs_csi_controller
     controller/volumes.cc
   DEPENDS chordfs_csi_protocol)
 
+chordfs_library(chordfs_csi_api_server
+  SOURCES cluster/api_server.cc
+  DEPENDS chordfs_cli_frame)
+
+chordfs_library(chordfs_csi_cluster
+  SOURCES cluster/key_secret.cc cluster/probe.cc cluster/storage.cc cluster/zone.cc
+  DEPENDS chordfs_cli_admin chordfs_csi_api_server chordfs_csi_messages)
+
 chordfs_program(chordfs-csi
   SOURCES main.cc
-  DEPENDS chordfs_csi_controller chordfs_csi_node)
+  DEPENDS chordfs_csi_cluster chordfs_csi_controller chordfs_csi_node)

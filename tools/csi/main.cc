@@ -1,4 +1,4 @@
-// chordfs-csi is the CSI driver, in one of its three roles (README.md).
+// chordfs-csi is the CSI driver, in one of its roles (README.md).
 
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
@@ -12,6 +12,9 @@
 #include "proto/base/process/mount_table.h"
 #include "proto/base/process/private_process.h"
 #include "proto/rpc/endpoint.h"
+#include "tools/csi/cluster/probe.h"
+#include "tools/csi/cluster/storage.h"
+#include "tools/csi/cluster/zone.h"
 #include "tools/csi/controller/controller_service.h"
 #include "tools/csi/mounter/mounter.h"
 #include "tools/csi/node/node_service.h"
@@ -22,7 +25,22 @@ namespace {
 struct Settings {
   std::string role, volumes, state;
   NodeOptions node;
+  bool asks_for_zone = false;
+  StorageOptions storage;
 };
+
+void describe_storage(Arguments role, StorageOptions& options) {
+  role.option("--worker", options.worker, "The name of this machine in the cluster").required().value_name("NAME");
+  role.option("--workers", options.workers, "All machines that store data")
+      .required()
+      .comma_separated()
+      .value_name("NAME[=ADDRESS],...");
+  role.option("--host-address", options.host_address, "This machine's address, unless --workers names one")
+      .required()
+      .value_name("ADDRESS");
+  role.option("--disk", options.disk, "The directory for the node's data and keys").required().value_name("PATH");
+  role.option("ARGUMENT", options.node_arguments, "After --: the port and options for chordfs-node").required();
+}
 
 void describe_roles(CommandLine& command_line, Settings& settings) {
   const auto add_role = [&](const std::string& name, const std::string& what) {
@@ -32,8 +50,14 @@ void describe_roles(CommandLine& command_line, Settings& settings) {
   const auto controller = add_role("controller", "Creates, expands, copies and deletes volumes and snapshots");
   const auto node = add_role("node", "Binds volumes into the pods of this machine");
   const auto mounter = add_role("mounter", "Runs the mounts of this machine");
-  for (const auto role : {controller, node}) {
-    role.option("--socket", settings.node.socket, "Serve CSI at this Unix socket").required().value_name("PATH");
+  const auto storage = add_role("storage", "Founds or joins the chart's ring, and runs its node");
+  const auto secrets = add_role("secrets", "Fills the chart's Secrets with keys of its ring");
+  const auto probe = add_role("probe", "Exits with 0 if a controller or node answers");
+  for (const auto role : {controller, node, probe})
+    role.option("--socket", settings.node.socket, "The Unix socket at which CSI is served")
+        .required()
+        .value_name("PATH");
+  for (const auto role : {controller, node, storage, secrets}) {
     role.option("--via", settings.node.via, "Nodes of the ring")
         .required()
         .value_name("PEER[,PEER...]")
@@ -46,15 +70,18 @@ void describe_roles(CommandLine& command_line, Settings& settings) {
     role.option("--state", settings.state, "A host directory with shared propagation, the same for node and mounter")
         .required()
         .value_name("PATH");
-  controller.option("--directory", settings.volumes, "The directory of the ring that holds the volumes")
-      .required()
-      .value_name("PATH");
+  for (const auto role : {controller, secrets})
+    role.option("--directory", settings.volumes, "The directory of the ring that holds the volumes")
+        .required()
+        .value_name("PATH");
   node.option("--node-id", settings.node.node_id, "The name of this machine in the cluster")
       .required()
       .value_name("NAME");
   node.option("--registration-socket", settings.node.registration_socket,
               "Register with the kubelet at this socket in its plugins_registry")
       .value_name("PATH");
+  node.flag("--zone-from-cluster", settings.asks_for_zone, "Give mounts the zone of this machine's Node object");
+  describe_storage(storage, settings.storage);
 }
 
 /// Threads inherit the mask, so this comes before any is started.
@@ -65,7 +92,19 @@ void block_termination() {
   sigprocmask(SIG_BLOCK, &signals, nullptr);
 }
 
-Result<void> run_role(const Settings& settings) {
+/// The first process of a container gets only the signals that it handles.
+void exit_at_termination() {
+  for (const int signal : {SIGTERM, SIGINT}) std::ignore = std::signal(signal, [](int) { std::_Exit(0); });
+}
+
+Result<void> run_role(Settings settings) {
+  if (settings.role == "probe") return probe_driver(settings.node.socket);
+  if (settings.role == "storage" || settings.role == "secrets") {
+    exit_at_termination();
+    settings.storage.via = settings.node.via;
+    return settings.role == "storage" ? run_storage(settings.storage)
+                                      : run_secrets(settings.node.via, settings.volumes);
+  }
   if (settings.role == "controller") {
     // Nodes copy the blocks of a clone themselves, and each call would start threads of its own.
     ::setenv("CHORDFS_IO_THREADS", "0", 0);

@@ -60,7 +60,7 @@ FLOORS = {
     "fuse/mount": (["startup", "disk_cache", "caller", "kernel", "page_cache", "restart", "serve"], set()),
     "tools/cli": (["output", "frame", "files", "reports", "inspect", "access", "admin", "retention", "volumes", "mirror"],
                   set()),
-    "tools/csi": (["protocol", "mounter", "node", "controller"], set()),
+    "tools/csi": (["protocol", "mounter", "node", "controller", "cluster"], set()),
     "fuse/fs": (["handoff", "cache", "core", "data", "locks", "entries"], {"calls.h", "ino.h", "interruption.h", "loss.h"}),
     "tools/sim": (["world", "rings", "load", "swarm", "failover", "scenarios", "explorer", "experiments"], set()),
 }
@@ -73,7 +73,7 @@ PROGRAMS = (r"proto/base/process/(state_directory|mount_table)|proto/keys/keyrin
             r"|daemon/main/(main|options|identity)")
 DOORS = [
     ("socket", r"proto/rpc/|daemon/web/web_|fuse/mount/restart/(line|fd_passing)\.cc|tools/cli/volumes/volume_plugin\.cc"
-     r"|tools/csi/mounter/|tests/",
+     r"|tools/csi/(mounter/|cluster/api_server\.cc)|tests/",
      r'#include\s*[<"](boost/asio/(ip/|local/|generic/|steady_timer|system_timer|deadline_timer|basic_waitable_timer)'
      r'|boost/asio\.hpp|boost/beast|sys/(socket|un)\.h|netinet/|arpa/inet\.h|netdb\.h)',
      "sockets and timers live in proto/rpc: use Transport and Runtime"),
