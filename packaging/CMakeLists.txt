@@ -3,7 +3,7 @@ include(GNUInstallDirs)
 set(programs chordfs-node chordfs-mount chordfs)
 install(TARGETS ${programs} RUNTIME)
 install(FILES completion/chordfs.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME chordfs)
-install(DIRECTORY monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/chordfs)
+install(FILES kubernetes/chart/files/alerts.yml monitoring/grafana-dashboard.json DESTINATION ${CMAKE_INSTALL_DATADIR}/chordfs/monitoring)
 install(DIRECTORY manual DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/chordfs)
 
 # A test build contains planted defects, so its packages get a version that sorts before the release and says so.

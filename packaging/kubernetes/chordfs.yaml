@@ -1,9 +1,13 @@
 # render.sh makes this file from the chart. Replace RING_NODES, as packaging/manual/kubernetes.md shows.
 ---
-# Only the sidecars use the API server. The driver itself does not.
+# Of the controller's pod only the sidecars use the API server.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: chordfs-controller, namespace: "kube-system"}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: chordfs-node, namespace: "kube-system"}
 ---
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
@@ -31,11 +35,25 @@ rules:
   - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents], verbs: [get, list, watch, update, patch]}
   - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents/status], verbs: [update, patch]}
 ---
+# A worker's zone is a label of its Node.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: chordfs-zones}
+rules:
+  - {apiGroups: [""], resources: [nodes], verbs: [get]}
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: chordfs-controller}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: chordfs-controller}
 subjects: [{kind: ServiceAccount, name: chordfs-controller, namespace: "kube-system"}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: chordfs-zones}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: chordfs-zones}
+subjects:
+  - {kind: ServiceAccount, name: chordfs-node, namespace: "kube-system"}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -66,10 +84,10 @@ spec:
       priorityClassName: system-node-critical
       # Each of the two pods of a worker waits up to 240 s for the other to hold the mounts.
       terminationGracePeriodSeconds: 300
-      automountServiceAccountToken: false
       imagePullSecrets: []
       nodeSelector: {"kubernetes.io/os":"linux"}
       tolerations: [{"operator":"Exists"}]
+      serviceAccountName: chordfs-node
       containers:
         - name: node
           image: "localhost/chordfs-csi:0.5.0"
@@ -79,6 +97,9 @@ spec:
             - "--state=/var/lib/kubelet/plugins/csi.chordfs"
             - "--socket=/var/lib/kubelet/plugins/csi.chordfs/csi.sock"
             - "--registration-socket=/var/lib/kubelet/plugins_registry/csi.chordfs.sock"
+            - --zone-from-cluster
+          readinessProbe: {exec: {"command":["chordfs-csi","probe","--socket","/var/lib/kubelet/plugins/csi.chordfs/csi.sock"]}, periodSeconds: 30, timeoutSeconds: 30}
+          livenessProbe: {exec: {"command":["chordfs-csi","probe","--socket","/var/lib/kubelet/plugins/csi.chordfs/csi.sock"]}, periodSeconds: 60, timeoutSeconds: 60, failureThreshold: 5}
           env:
             - {name: CHORDFS_KEYS, value: /key}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
@@ -108,12 +129,12 @@ spec:
       priorityClassName: system-node-critical
       # Each of the two pods of a worker waits up to 240 s for the other to hold the mounts.
       terminationGracePeriodSeconds: 300
-      automountServiceAccountToken: false
       imagePullSecrets: []
       nodeSelector: {"kubernetes.io/os":"linux"}
       tolerations: [{"operator":"Exists"}]
       # A mount reads the size of a large append from the caller's entry in /proc.
       hostPID: true
+      automountServiceAccountToken: false
       containers:
         - name: mounter
           image: "localhost/chordfs-csi:0.5.0"
@@ -131,6 +152,7 @@ kind: Deployment
 metadata: {name: chordfs-controller, namespace: "kube-system"}
 spec:
   replicas: 1
+  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}
   selector:
     matchLabels: {app.kubernetes.io/name: chordfs, app.kubernetes.io/component: controller}
   template:
@@ -139,6 +161,11 @@ spec:
     spec:
       # The controller then reaches and resolves the ring's nodes as the mounts do. It listens at no port.
       hostNetwork: true
+      # The sidecars elect their leader by host name, so two on one worker would both lead.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app.kubernetes.io/name: chordfs, app.kubernetes.io/component: controller}}}
       serviceAccountName: chordfs-controller
       priorityClassName: system-cluster-critical
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}
@@ -151,6 +178,8 @@ spec:
           imagePullPolicy: IfNotPresent
           command: [chordfs-csi, controller, --socket, /csi/csi.sock]
           args: [--via, "RING_NODES", --directory, "/k8s"]
+          readinessProbe: {exec: {"command":["chordfs-csi","probe","--socket","/csi/csi.sock"]}, periodSeconds: 30, timeoutSeconds: 30}
+          livenessProbe: {exec: {"command":["chordfs-csi","probe","--socket","/csi/csi.sock"]}, periodSeconds: 60, timeoutSeconds: 60, failureThreshold: 5}
           env: [{name: CHORDFS_KEYS, value: /key}]
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {"requests":{"cpu":"10m","memory":"64Mi"}}
@@ -161,6 +190,8 @@ spec:
             - --csi-address=/csi/csi.sock
             - --timeout=60s
             - --leader-election
+            # The ring then records each claim's name and namespace.
+            - --extra-create-metadata
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: socket, mountPath: /csi}]
         - name: resizer

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: chordfs
-description: CSI driver for ReadWriteMany volumes on a ChordFS ring
+description: ReadWriteMany volumes on a ChordFS ring, which runs on the cluster's workers or outside
 version: 0.5.0
 appVersion: 0.5.0
 kubeVersion: ">=1.25.0-0"

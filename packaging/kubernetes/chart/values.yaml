@@ -1,4 +1,19 @@
-# Nodes of the ring, as HOST or HOST:PORT. The ring runs outside the cluster.
+# Set either storage.workers or via.
+storage:
+  # The workers that run the ring, as NAME or NAME=ADDRESS. Each keeps its position in the list.
+  workers: []
+  # Each of them keeps its node's data and keys here. Name a directory below the disk's mount point.
+  directory: /var/lib/chordfs-storage
+  # One directory on each further disk.
+  moreDirectories: []
+  port: 6000
+  # Options of chordfs-node, such as --memory=4G or --arcs=1024.
+  options: []
+  # An upgrade that would restart these pods fails while one of them is not ready.
+  skipUpgradeCheck: false
+  tolerations: []
+  resources: {requests: {cpu: 250m, memory: 1Gi}}
+# Nodes of a ring outside the cluster, as HOST or HOST:PORT.
 via: []
 # The directory of the ring that holds the volumes. Each cluster needs its own.
 directory: /k8s
@@ -24,8 +39,23 @@ storageClass:
   # files, uid, gid and mode. Quote the mode, which is octal.
   parameters: {mode: "0777"}
   mountOptions: []
+# This class exists only if the cluster has the VolumeSnapshot API. Its name and policy are by default those above.
+snapshotClass:
+  name: ""
+  default: false
+  deletionPolicy: ""
+  # Backup programs find their class by a label.
+  labels: {}
+
+# A ServiceMonitor and the alerts, for the Prometheus operator. The storage pods then serve their status page and
+# metrics at the worker's address, without authentication.
+monitoring:
+  enabled: false
+  port: 16000
+  labels: {}
 
 controller:
+  # Each needs a worker of its own.
   replicas: 1
   nodeSelector: {}
   tolerations: []

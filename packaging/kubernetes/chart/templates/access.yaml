@@ -1,5 +1,5 @@
-# Only the sidecars use the API server. The driver itself does not.
-{{- $namespace := quote .Release.Namespace }}
+{{- $namespace := quote .Release.Namespace -}}
+# Of the controller's pod only the sidecars use the API server.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: chordfs-controller, namespace: {{ $namespace }}}
@@ -35,3 +35,40 @@ kind: RoleBinding
 metadata: {name: chordfs-leader-election, namespace: {{ $namespace }}}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: chordfs-leader-election}
 subjects: [{kind: ServiceAccount, name: chordfs-controller, namespace: {{ $namespace }}}]
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: chordfs-node, namespace: {{ $namespace }}}
+---
+# A worker's zone is a label of its Node.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: chordfs-zones}
+rules:
+  - {apiGroups: [""], resources: [nodes], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: chordfs-zones}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: chordfs-zones}
+subjects:
+  - {kind: ServiceAccount, name: chordfs-node, namespace: {{ $namespace }}}
+{{- if (.Values.storage).workers }}
+  - {kind: ServiceAccount, name: chordfs-storage, namespace: {{ $namespace }}}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: chordfs-storage, namespace: {{ $namespace }}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: chordfs-storage, namespace: {{ $namespace }}}
+rules:
+  - {apiGroups: [""], resources: [secrets], resourceNames: [chordfs-storage, chordfs-controller, chordfs-node], verbs: [get, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: chordfs-storage, namespace: {{ $namespace }}}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: chordfs-storage}
+subjects: [{kind: ServiceAccount, name: chordfs-storage, namespace: {{ $namespace }}}]
+{{- end }}

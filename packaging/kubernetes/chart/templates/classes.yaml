@@ -22,13 +22,18 @@ parameters:
   {{- range $name, $value := .parameters }}
   {{ $name }}: {{ kindIs "float64" $value | ternary (int64 $value) $value | quote }}
   {{- end }}
-{{- if include "chordfs.hasSnapshots" $ }}
+{{- end }}
+{{- end }}
+{{- $class := .Values.snapshotClass | default dict }}
+{{- $name := $class.name | default .Values.storageClass.name }}
+{{- if and $name (include "chordfs.hasSnapshots" .) }}
 ---
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshotClass
-metadata: {name: {{ quote .name }}}
+metadata:
+  name: {{ quote $name }}
+  labels: {{ include "chordfs.userLabels" $class.labels }}
+  annotations: {snapshot.storage.kubernetes.io/is-default-class: {{ $class.default | default false | quote }}}
 driver: csi.chordfs
-deletionPolicy: {{ .reclaimPolicy }}
-{{- end }}
-{{- end }}
+deletionPolicy: {{ $class.deletionPolicy | default .Values.storageClass.reclaimPolicy }}
 {{- end }}

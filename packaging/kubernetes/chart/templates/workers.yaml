@@ -13,6 +13,7 @@ spec:
       labels: {{ include "chordfs.labels" "node" }}
     spec:
       {{- include "chordfs.worker" . | nindent 6 }}
+      serviceAccountName: chordfs-node
       containers:
         - name: node
           {{- include "chordfs.image" . | nindent 10 }}
@@ -21,6 +22,8 @@ spec:
             - {{ print "--state=" $state | quote }}
             - {{ print "--socket=" $state "/csi.sock" | quote }}
             - {{ print "--registration-socket=" $kubelet "/plugins_registry/csi.chordfs.sock" | quote }}
+            - --zone-from-cluster
+          {{- include "chordfs.probes" (print $state "/csi.sock") | nindent 10 }}
           env:
             - {name: CHORDFS_KEYS, value: /key}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
@@ -48,6 +51,7 @@ spec:
       {{- include "chordfs.worker" . | nindent 6 }}
       # A mount reads the size of a large append from the caller's entry in /proc.
       hostPID: true
+      automountServiceAccountToken: false
       containers:
         - name: mounter
           {{- include "chordfs.image" . | nindent 10 }}
