@@ -1,13 +1,12 @@
 #!/usr/bin/env bash
-# Helm installs the chart, and a real kubelet runs pods on its volumes. The sidecars are in no package, so this script makes
-# their calls.
+# Helm installs the chart for a ring outside the cluster, and a real kubelet runs pods on its volumes.
 # shellcheck source=tests/kubernetes/cluster_lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/cluster_lib.sh"
 
-chart=$root/packaging/kubernetes/chart
 manifests=$root/packaging/kubernetes/chordfs.yaml
 run_python descriptor.py $orchestrators/kubelet
-start_cluster
+start_outside_ring
+start_cluster 1
 # On a busy machine a restart may take longer than a silent mount keeps its locks by default.
 chordfs timeouts --lock 5min >/dev/null
 step "Kubernetes runs"
@@ -16,46 +15,11 @@ same "$manifests" <(as_client "$root/packaging/kubernetes/render.sh") "chordfs.y
 sed 's/RING_NODES/node1,node2/' "$manifests" | kubectl apply --dry-run=server -f - >/dev/null
 helm template "$chart" --set via=a --api-versions snapshot.storage.k8s.io/v1 | contains 'name: snapshotter' || fail "no snapshotter"
 fails_saying "name the ring's nodes" helm install chordfs "$chart"
+helm template "$chart" --set via=a,storage=null,monitoring=null,snapshotClass=null --api-versions snapshot.storage.k8s.io/v1 |
+  contains 'kind: VolumeSnapshotClass' || fail "the values of version 0.4 do not suffice, as --reuse-values needs"
 fails_saying directroy helm install chordfs "$chart" --set via=a,directroy=/k8s
-helm install chordfs "$chart" --set "via={$CHORDFS_VIA}" --set directory=/k8s \
-  --set imagePullPolicy=Never,sidecars.provisioner=,sidecars.resizer= >/dev/null
+helm install chordfs "$chart" --set "via={$CHORDFS_VIA}" --set directory=/k8s "${without_sidecars[@]}" >/dev/null
 
-controller() {
-  # The socket's own path is too long for an address.
-  ln -sfT "/proc/$worker/root"/var/lib/kubelet/pods/*/volumes/*empty-dir/socket/csi.sock controller.sock &&
-    run_python driver.py controller.sock "$@"
-}
-claim() {  # claim NAME ID binds a claim to this volume, by the manual's example.
-  sed -n '/^## Static volumes/,/^## /p' "$root/packaging/manual/kubernetes.md" | sed '1,/^```yaml/d; /^```/,$d' |
-    sed "s|/projects/maps|$2|; s/maps/$1/" | kubectl apply -f - >/dev/null
-}
-pod() {  # pod NAME CLAIM USER SCRIPT [READ-ONLY]
-  kubectl apply -f - >/dev/null <<END
-apiVersion: v1
-kind: Pod
-metadata: {name: $1}
-spec:
-  hostNetwork: true
-  restartPolicy: Never
-  terminationGracePeriodSeconds: 1
-  securityContext: {runAsUser: $3, runAsGroup: $3, fsGroup: 2000, fsGroupChangePolicy: OnRootMismatch}
-  volumes: [{name: data, persistentVolumeClaim: {claimName: $2, readOnly: ${5-false}}}]
-  containers:
-    - name: main
-      image: localhost/busybox:test
-      imagePullPolicy: Never
-      command: [sh, -ec, '$4']
-      volumeMounts: [{name: data, mountPath: /data}]
-END
-}
-in_pod() { kubectl exec "$1" -- sh -ec "$2"; }
-has_reached() {
-  sleep 1
-  phase=$(kubectl get pod "$1" -o 'jsonpath={.status.phase}')
-  [ "$phase" != Failed ] || fail "pod $1: $(kubectl logs "$1")"
-  [ "$phase" = "$2" ]
-}
-wait_for_phase() { wait_until "pod $1 is $2" 600 has_reached "$@"; }
 has_event() { sleep 1; kubectl get events --field-selector "involvedObject.name=$1" | contains "$2"; }
 waits_saying() {
   wait_until "an event of pod $1 says: $2" 600 has_event "$@"
@@ -75,12 +39,10 @@ is "a static volume's file" "$(in_pod static 'cat /data/file')" existing
 fails_saying Read-only in_pod static 'echo >/data/new'
 waits_saying wrong '/no/such/path does not exist in the ring'
 kubectl delete pod wrong >/dev/null
+kubectl patch pvc static --patch '{"spec": {"resources": {"requests": {"storage": "20Gi"}}}}' >/dev/null ||
+  fail "the manual's static claim cannot be expanded"
 step "the chart is installed; a missing key and a wrong path show as events"
 
-access='"volume_capabilities": [{"mount": {}, "access_mode": {"mode": "MULTI_NODE_MULTI_WRITER"}}]'
-# The kubelet can apply fsGroup only to what belongs to a user of its namespace.
-owner="\"parameters\": {\"uid\": \"$host_root\", \"gid\": \"$host_root\"}"
-create() { controller CreateVolume "{$access, $owner, $1}" | field "j['volume']['volumeId']"; }
 wait_until "the controller has its key" 300 quietly controller ListSnapshots '{}'
 volume=$(create '"name": "shared", "capacity_range": {"required_bytes": 8388608}')
 claim shared "$volume"
@@ -113,10 +75,7 @@ for components in node mounter node,mounter; do
   kubectl delete pod -l "app.kubernetes.io/component in ($components)" >/dev/null
   writer_goes_on "pods deleted: $components"
 done
-echo 'another version' >>"$work/chordfs/bin/chordfs-mount"
-build_image "$work/next.tar"
-import_image "$work/next.tar"
-images tag "$driver_image" "$driver_image-next" >/dev/null
+import_next_image
 helm upgrade chordfs "$chart" --reuse-values --set "image=$driver_image-next" >/dev/null
 is_upgraded() { cmp -s "/proc/$(pgrep --ns "$worker" --nslist pid -x chordfs-keeper)/exe" "$work/chordfs/bin/chordfs-mount"; }
 wait_until "the mount runs the new program" 600 is_upgraded
@@ -145,10 +104,7 @@ is "the restored file" "$(kubectl logs restored)" "$sum"
 step "a snapshot of a deleted volume is restored"
 
 kubectl delete pod restored >/dev/null
-has_no_mounts() { ! grep -q ' /var/lib/kubelet/.* fuse.chordfs ' "/proc/$worker/mountinfo"; }
 wait_until "the unused mount ends" 300 has_no_mounts
 helm uninstall chordfs >/dev/null
 kubectl wait --for delete --timeout 10m pod -l app.kubernetes.io/name=chordfs >/dev/null
-stop_cluster
-wait_until "the cluster has ended" 60 gone "$worker"
-finish
+finish_cluster

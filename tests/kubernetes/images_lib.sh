@@ -1,4 +1,4 @@
-# The tests with an orchestrator source this file. It gives them a ring, hosts without privileges, and the driver's image.
+# The tests with an orchestrator source this file. It gives them hosts without privileges, and the driver's image.
 # shellcheck shell=bash
 # shellcheck source=tests/kubernetes/csi_lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/csi_lib.sh"
@@ -16,10 +16,13 @@ driver_image=localhost/chordfs-csi:$(chordfs --version | cut -d ' ' -f 2)
 # shellcheck source=tests/mount/lib/docker_lib.sh
 . "$here/lib/docker_lib.sh"
 
-# Hosts reach the ring at this address, and nothing else.
-ip address add 10.9.0.1/32 dev lo
-for name in a b c; do node_host[$name]=10.9.0.1; done
-start_ring a b c
-CHORDFS_VIA=$(via a b)
-export CHORDFS_VIA
-mount_ring m a
+# Hosts reach this ring at 10.9.0.1.
+start_outside_ring() {
+  local name
+  ip address add 10.9.0.1/32 dev lo
+  for name in a b c; do node_host[$name]=10.9.0.1; done
+  start_ring a b c
+  CHORDFS_VIA=$(via a b)
+  export CHORDFS_VIA
+  mount_ring m a
+}

@@ -3,6 +3,7 @@
 # shellcheck source=tests/kubernetes/images_lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/images_lib.sh"
 
+start_outside_ring
 make_docker_host 1
 on_host 1 mount --make-rshared /
 start_docker 1
