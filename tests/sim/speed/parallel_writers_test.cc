@@ -9,7 +9,7 @@
 namespace chordfs {
 namespace {
 
-constexpr std::size_t kWriters = 16, kCreates = 8000;
+constexpr std::size_t kWriters = 16, kCreates = 8000, kCreatesPerPause = 20;
 constexpr Duration kThinkTime = 100us;
 
 class ParallelWriters : public testing::TestWithParam<Duration> {
@@ -34,7 +34,7 @@ class ParallelWriters : public testing::TestWithParam<Duration> {
     CO_TRY_VOID(co_await at_once(runtime, writers, writers, [&](std::size_t writer) -> awaitable<Result<void>> {
       for (std::size_t i = 0; i < count / writers; ++i) {
         CO_TRY_VOID(co_await create_one(files, homes_[writer]));
-        co_await runtime.sleep(kThinkTime);
+        co_await runtime.sleep(i % kCreatesPerPause == kCreatesPerPause - 1 ? pause_ : kThinkTime);
       }
       co_return Result<void>();
     }));
@@ -46,6 +46,19 @@ class ParallelWriters : public testing::TestWithParam<Duration> {
     bed_.wait(1s);
   }
 
+  /// Expects that all writers together are as fast as one, and returns their requests for a file.
+  double requests_at_speed_of_one(Duration pause) {
+    pause_ = pause;
+    const auto began = bed().now();
+    bed().run([&](FileSystem& files) { return create(files, 1, kCreates / 2); });
+    const auto alone = 2 * (bed().now() - began);
+    const auto began_together = bed().now();
+    const auto requests =
+        bed().count("requests to arcs", [&](FileSystem& files) { return create(files, kWriters, kCreates); });
+    EXPECT_LE(bed().now() - began_together, alone * 11 / 10);
+    return requests / kCreates;
+  }
+
   SpeedBed& bed() { return bed_; }
   Ino home(std::size_t writer) const { return homes_.at(writer); }
   const std::vector<std::pair<Ino, std::string>>& created() const { return created_; }
@@ -55,17 +68,15 @@ class ParallelWriters : public testing::TestWithParam<Duration> {
   std::vector<Ino> homes_;
   std::vector<std::pair<Ino, std::string>> created_;
   std::size_t names_ = 0;
+  Duration pause_ = kThinkTime;
 };
 
 TEST_P(ParallelWriters, AreAsFastAsOneAndShareRequests) {
-  const auto began = bed().now();
-  bed().run([&](FileSystem& files) { return create(files, 1, kCreates / 2); });
-  const auto alone = 2 * (bed().now() - began);
-  const auto began_together = bed().now();
-  const auto requests =
-      bed().count("requests to arcs", [&](FileSystem& files) { return create(files, kWriters, kCreates); });
-  EXPECT_LE(requests / kCreates, 0.05);
-  EXPECT_LE(bed().now() - began_together, alone * 11 / 10);
+  EXPECT_LE(requests_at_speed_of_one(kThinkTime), 0.05);
+}
+
+TEST_P(ParallelWriters, KeepTheirTurnWhileTheyWaitForAProcessor) {
+  EXPECT_LE(requests_at_speed_of_one(4ms), 0.1);
 }
 
 TEST_P(ParallelWriters, LetALightUserGoFirst) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "fuse/fs/core/delegation/backlog.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 
@@ -83,7 +82,9 @@ void ArcScheduler::check_turn(bool has_sent_batch) {
     if (next == flows_.end() || flow->second.virtual_time < next->second.virtual_time) next = flow;
   }
   auto& current = flows_.at(turn.arc);
-  const bool is_idle = is_stalled || (current.callers == 0 && now >= turn.last_admitted + kJournalIdleAfter);
+  // The program may only be waiting for a processor, and a turn that ends early costs a commit.
+  const auto idle_after = std::max(kJournalIdleAfter, backlog_.commit_time() / 2);
+  const bool is_idle = is_stalled || (current.callers == 0 && now >= turn.last_admitted + idle_after);
   if (waiting == 0) return end_contention();
   const auto began = turn.first_admitted.value_or(now);
   const auto slice = std::min(std::max(kRoundTime / waiting, kSliceMin), kBatchEvery * kSlicePercent / 100);

@@ -12,6 +12,7 @@
 #include <map>
 #include <optional>
 
+#include "fuse/fs/core/delegation/backlog.h"
 #include "proto/base/task.h"
 #include "proto/id/id.h"
 
@@ -20,8 +21,8 @@ namespace chordfs::fs {
 class ArcScheduler {
  public:
   /// A stalled arc is outside the journal's order, so it needs no turn and keeps none.
-  ArcScheduler(Runtime& runtime, std::function<bool(ArcNumber)> is_stalled)
-      : runtime_(runtime), is_stalled_(std::move(is_stalled)) {}
+  ArcScheduler(Runtime& runtime, const Backlog& backlog, std::function<bool(ArcNumber)> is_stalled)
+      : runtime_(runtime), backlog_(backlog), is_stalled_(std::move(is_stalled)) {}
   ~ArcScheduler();
   ArcScheduler(const ArcScheduler&) = delete;
   ArcScheduler& operator=(const ArcScheduler&) = delete;
@@ -60,6 +61,7 @@ class ArcScheduler {
   void end_contention();
 
   Runtime& runtime_;
+  const Backlog& backlog_;
   const std::function<bool(ArcNumber)> is_stalled_;
   std::map<ArcNumber, Flow> flows_;
   std::optional<Turn> turn_;

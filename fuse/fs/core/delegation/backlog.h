@@ -53,6 +53,7 @@ class Backlog {
     std::erase_if(batches_, [&](const Batch& batch) { return batch.arc == arc && batch.last <= position; });
   }
 
+  Duration commit_time() const { return commit_time_; }
   void measure_commit(Duration took) {
     // An outage must not count for long.
     commit_time_ = (commit_time_ + std::clamp<Duration>(took, 1us, kJournalAgeMax)) / 2;

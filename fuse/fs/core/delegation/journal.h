@@ -180,7 +180,7 @@ class Journal {
   Partitions partitions_{client_};  ///< Of the directories that were split before a replay.
   std::map<ArcNumber, Queue> queues_;
   Backlog backlog_;  ///< It leaves out stalled arcs.
-  ArcScheduler scheduler_{client_.runtime(), [this](ArcNumber arc) { return is_stalled(arc); }};
+  ArcScheduler scheduler_{client_.runtime(), backlog_, [this](ArcNumber arc) { return is_stalled(arc); }};
   Position end_ = 0, inherited_end_ = 0;
   std::unordered_map<Ino, Position> about_;  ///< Each inode has the position of its last change here.
   Position about_from_ = 0;                  ///< Inodes that are missing there have this one.
