@@ -5,7 +5,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <fstream>
+#include <iterator>
 #include <sstream>
 #include <utility>
 
@@ -83,13 +85,17 @@ pid_t process_of(pid_t thread) {
   return fields_in(status_of(thread), "Tgid") >> process ? process : thread;
 }
 
+Rights own_rights() {
+  return rights_of(gettid(), geteuid());
+}
+
 bool sees_all_processes() {
-  const auto own = rights_of(gettid(), geteuid());
+  const auto own = own_rights();
   return own.first_namespace && has(own, CAP_SYS_PTRACE) && namespace_at("/proc/self/ns/pid") == kFirstPidNamespace;
 }
 
 bool may_open_by_handle() {
-  const auto own = rights_of(gettid(), geteuid());
+  const auto own = own_rights();
   return own.first_namespace && has(own, CAP_DAC_READ_SEARCH);
 }
 
@@ -102,7 +108,12 @@ Rights rights_of(pid_t thread, std::uint32_t uid) {
   const auto status = status_of(thread);
   rights.first_namespace = space == kFirstNamespace;
   rights.shares_user_namespace = space == namespace_at("/proc/self/ns/user");
-  rights.is_known = space != 0 && uid != kNoId && file_id_in(status, "Uid") == uid;
+  if (uid != kNoId && file_id_in(status, "Uid") == uid) {
+    rights.is_known = space != 0;
+    auto numbers = fields_in(status, "NSpid");
+    // A kernel without PID namespaces has no such line.
+    rights.pid_namespaces = std::max(1, static_cast<int>(std::distance(std::istream_iterator<pid_t>(numbers), {})));
+  }
   rights.uid_map = text_of(process + "uid_map");
   rights.gid_map = text_of(process + "gid_map");
   rights.capabilities = capabilities_in(status, uid);
@@ -112,6 +123,15 @@ Rights rights_of(pid_t thread, std::uint32_t uid) {
 bool is_capable(const Rights& rights, int capability, const wire::Attr* file) {
   if (!rights.is_known) return rights.uid == 0;
   return has(rights, capability) && (rights.shares_user_namespace || (file != nullptr && maps_owner(rights, *file)));
+}
+
+bool may_control(const Rights& caller, const Rights& mount) {
+  if (caller.pid_namespaces == 0) return false;
+  // Only a tracer may read a process's namespaces, but everybody its map.
+  const bool shares_users = caller.is_known ? caller.shares_user_namespace : caller.uid_map == mount.uid_map;
+  if (caller.uid == 0 && shares_users && has(caller, CAP_SYS_ADMIN)) return true;
+  const bool is_roots_mount = mount.uid == 0 && mount.first_namespace;
+  return !is_roots_mount && caller.uid == mount.uid && caller.pid_namespaces == mount.pid_namespaces;
 }
 
 bool overrides_permissions(const Rights& rights) {

@@ -26,6 +26,8 @@ struct Rights {
   std::string uid_map, gid_map;        ///< As user_namespaces(7) has them, seen from here.
   bool is_known = false;               ///< /proc shows the thread with the credentials of the call.
   bool shares_user_namespace = false;  ///< It is in the mount's own user namespace.
+  /// In so many PID namespaces it has a number. This is 0 if /proc does not show it, and needs no right to trace it.
+  int pid_namespaces = 0;
 };
 
 /// Once ID-mapped mounts are allowed, the kernel names the caller only in requests that create an inode.
@@ -62,6 +64,12 @@ bool overrides_permissions(const Rights& rights);
 
 /// As inode_owner_or_capable() and vfs_ioc_setflags_prepare() of Linux: to change `changed` of the flags of a file.
 bool may_change_flags(const Rights& rights, const wire::Attr& file, std::uint32_t changed);
+
+Rights own_rights();
+/// Returns true for those who may restart and trace the whole mount: root with CAP_SYS_ADMIN in the mount's user
+/// namespace, and another user who has mounted it, in its PID namespace. The user's number alone would admit
+/// containers.
+bool may_control(const Rights& caller, const Rights& mount);
 
 /// Returns the process to which a thread belongs, or the thread itself if /proc does not tell.
 pid_t process_of(pid_t thread);

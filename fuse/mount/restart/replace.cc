@@ -35,7 +35,10 @@ Problem replace_program(const std::string& mount_point) {
   const bool tells_program = error == 0 && ::ioctl(directory, kProgramIoctl, &program) == 0;
   close(directory);
   program.back() = '\0';
-  if (error == EPERM) return failure(Exit::failed, "only root and the user who mounted it may replace its program");
+  if (error == EPERM)
+    return failure(Exit::failed,
+                   "only root and the user who mounted it may replace its program, and not from a container without "
+                   "CAP_SYS_ADMIN");
   if (error != 0 && error != ENOTTY) return failure(Exit::failed, std::strerror(error));
   answer.back() = '\0';
   const std::string_view why = error == ENOTTY ? "the running version is too old to be replaced" : answer.data();

@@ -1,16 +1,19 @@
 #include "fuse/mount/serve/callbacks.h"
 
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <sys/file.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <string>
 #include <string_view>
 #include <type_traits>
 
+#include "fuse/mount/caller/caller_mounts.h"
 #include "fuse/mount/kernel/attributes.h"
 #include "fuse/mount/restart/replace.h"
 #include "proto/base/process/flush_ioctl.h"
@@ -321,22 +324,46 @@ void removexattr(fuse_req_t request, fuse_ino_t ino, const char* name) {
   begin(request, "removexattr", &Operations::remove_xattr, ino, name);
 }
 
-void replace(fuse_req_t request, unsigned command) {
-  if (const auto user = uid_of(fuse_req_ctx(request)->pid, fuse_req_ctx(request)->uid); user != 0 && user != geteuid())
-    return reject(request, "ioctl", EPERM);
+Rights rights_of_caller(fuse_req_t request) {
+  const auto* context = fuse_req_ctx(request);
+  return rights_of(context->pid, uid_of(context->pid, context->uid));
+}
+
+void replace(fuse_req_t request, fuse_ino_t ino, unsigned command) {
   auto& target = target_of(request);
+  const auto caller = rights_of_caller(request), own = own_rights();
+  // A mount in a container cannot tell the host's root from another container's. The top is at least in no volume.
+  const bool is_admitted_unseen =
+      caller.pid_namespaces == 0 && ino == target.subtree.top() && (caller.uid == 0 || caller.uid == own.uid);
+  if (!may_control(caller, own) && !is_admitted_unseen) return reject(request, "ioctl", EPERM);
   ReplaceAnswer answer{};
   const auto text = command == kReplaceIoctl ? target.kept.replace(target.buffer.number()) : running_program();
   text.copy(answer.data(), answer.size());
   fuse_reply_ioctl(request, 0, answer.data(), answer.size());
 }
 
-void ioctl(fuse_req_t request, fuse_ino_t ino, unsigned command, void* argument, fuse_file_info*, unsigned,
+/// The kernel passes a program's own ioctl on also through a read-only bind mount, and does not say through which.
+/// Returns the errno for one that sets flags, or 0.
+int refusal_of_unchecked_flags(fuse_req_t request, unsigned command, unsigned ioctl_flags) {
+  const auto caller = rights_of_caller(request), own = own_rights();
+  // Since Linux 5.13 this is the only such ioctl, and ext4 refuses it. A container could hide its mounts by chroot(2).
+  if (command == FS_IOC32_SETFLAGS && !(ioctl_flags & FUSE_IOCTL_COMPAT) && caller.pid_namespaces != own.pid_namespaces)
+    return ENOTTY;
+  auto mounts = mounts_seen_by(fuse_req_ctx(request)->pid);
+  const auto device = target_of(request).kept.control().device.get();
+  std::erase_if(mounts, [&](const MountEntry& one) { return one.device != device; });
+  const auto read_only = std::ranges::count_if(mounts, [](const auto& one) { return one.flags.starts_with("ro"); });
+  return read_only == 0 || (read_only < std::ssize(mounts) && may_control(caller, own)) ? 0 : EROFS;
+}
+
+void ioctl(fuse_req_t request, fuse_ino_t ino, unsigned command, void* argument, fuse_file_info*, unsigned flags,
            const void* bytes, size_t size, size_t room) {
-  if (command == kReplaceIoctl || command == kProgramIoctl) return replace(request, command);
+  if (command == kReplaceIoctl || command == kProgramIoctl) return replace(request, ino, command);
   if (command == kFlushIoctl) return begin(request, "ioctl", &Operations::flush_journal, ino);
   const auto asked = flags_ioctl(command);
   if (!asked) return reject(request, "ioctl", ENOTTY);
+  if (const int error = asked->sets && argument ? refusal_of_unchecked_flags(request, command, flags) : 0)
+    return reject(request, "ioctl", error);
   if (asked->sets)
     // A request with a pointer is the ioctl(2) of a program, and nobody has checked its rights. Without one it comes
     // from the kernel, which has.

@@ -50,10 +50,11 @@ awaitable<void> Tracers::accept(LocalSocket listener, std::function<void()> on_a
 }
 
 std::string_view Tracers::why_refused(const LocalSocket& socket) const {
-  const auto uid = socket.peer_uid();
+  const auto peer = socket.peer();
   const bool is_known =
-      uid && (owners().users.same() || text_of("/proc/sys/kernel/overflowuid") != fmt::format("{}\n", *uid));
-  if (!is_known || (*uid != 0 && *uid != geteuid())) return "only root and the user who mounted it may trace it";
+      peer && (owners().users.same() || text_of("/proc/sys/kernel/overflowuid") != fmt::format("{}\n", peer->uid));
+  if (!is_known || !may_control(rights_of(peer->pid, peer->uid), own_rights()))
+    return "only root and the user who mounted it may trace it, and not from another container";
   return tracers_.size() < kTracersMax ? "" : "too many commands are tracing it: end one of them";
 }
 

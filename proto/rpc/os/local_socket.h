@@ -1,6 +1,6 @@
 #pragma once
 // A LocalSocket is a non-blocking Unix stream socket in the abstract namespace of unix(7). Its name has no permissions,
-// so both ends must check peer_uid(). Thread: its owner's. Errors: in errno.
+// so both ends must check peer(). Thread: its owner's. Errors: in errno.
 
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -32,11 +32,11 @@ class LocalSocket {
     return accepted < 0 ? std::nullopt : std::optional(LocalSocket(accepted));
   }
   /// A user that this user namespace does not map has the overflow ID.
-  std::optional<uid_t> peer_uid() const {
-    ucred peer{};
-    socklen_t size = sizeof peer;
-    if (::getsockopt(descriptor_, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) return std::nullopt;
-    return peer.uid;
+  std::optional<ucred> peer() const {
+    ucred found{};
+    socklen_t size = sizeof found;
+    if (::getsockopt(descriptor_, SOL_SOCKET, SO_PEERCRED, &found, &size) != 0) return std::nullopt;
+    return found;
   }
   ssize_t send(std::string_view bytes) const { return ::send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL); }
   ssize_t receive(std::span<char> buffer) const { return ::recv(descriptor_, buffer.data(), buffer.size(), 0); }

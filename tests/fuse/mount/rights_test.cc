@@ -71,6 +71,31 @@ TEST(Rights, OnlyTheCapabilityInTheFirstNamespaceOverridesPermissions) {
   EXPECT_FALSE(overrides_permissions(user(0, kOverOwners)));
 }
 
+Rights process(std::uint32_t uid, std::uint64_t capabilities, int pid_namespaces) {
+  auto rights = user(uid, capabilities);
+  rights.pid_namespaces = pid_namespaces;
+  return rights;
+}
+
+TEST(Rights, RootControlsAMountOnlyWithTheCapabilityInItsUserNamespace) {
+  constexpr std::uint64_t kAdmin = 1ULL << CAP_SYS_ADMIN;
+  for (const auto& mount : {process(0, kAdmin, 1), process(7, 0, 1)}) {
+    auto caller = process(0, kAdmin, 2);
+    EXPECT_TRUE(may_control(caller, mount));
+    caller.uid_map = "0 0 1\n";
+    EXPECT_FALSE(may_control(caller, mount));
+    EXPECT_FALSE(may_control(process(0, ~kAdmin, 1), mount));
+    EXPECT_FALSE(may_control(process(0, kAdmin, 0), mount));
+  }
+}
+
+TEST(Rights, AUserControlsTheirMountButNotFromAContainer) {
+  EXPECT_TRUE(may_control(process(7, 0, 1), process(7, 0, 1)));
+  EXPECT_FALSE(may_control(process(7, 0, 2), process(7, 0, 1)));
+  EXPECT_FALSE(may_control(process(8, 0, 1), process(7, 0, 1)));
+  EXPECT_TRUE(may_control(own_rights(), own_rights()) || geteuid() == 0);
+}
+
 TEST(Rights, AThreadBelongsToItsProcess) {
   std::thread([] { EXPECT_EQ(process_of(gettid()), getpid()); }).join();
 }

@@ -46,8 +46,9 @@ Result<LocalSocket> connect_to_trace_socket(const std::string& path) {
     const auto at = line.find(prefix);
     if (at == std::string::npos) continue;
     auto socket = LocalSocket::connect(line.substr(at + 2));
-    const auto uid = socket ? socket->peer_uid() : std::nullopt;
-    if (uid && (*uid == 0 || *uid == geteuid() || was_mounted_by(found->device, *uid))) return *std::move(socket);
+    const auto peer = socket ? socket->peer() : std::nullopt;
+    if (peer && (peer->uid == 0 || peer->uid == geteuid() || was_mounted_by(found->device, peer->uid)))
+      return *std::move(socket);
   }
   return Error{Errc::not_found,
                "the mount's process offers no trace here. If it is of version 0.4 or older, run chordfs-mount "
