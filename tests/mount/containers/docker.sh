@@ -16,9 +16,9 @@ chordfs mkdir /volumes
 volumes=$(at volumes)
 mkdir "$volumes"
 
-# In an outage calls fail on host 1, and wait on host 2.
+# Host 2 has the manual's options. Host 1 has the default ones, with which calls fail in an outage.
 mount_volumes() {
-  local options=('' nodirsync 'nodirsync,hard')
+  local options=('' nodirsync "nodirsync,$(awk '$3 == "chordfs" { print $4 }' "$root/packaging/manual/containers.md")")
   new_log "mount-host$1"
   chown $host_root "$log"
   on_host "$1" "$bin/chordfs-mount" "$volumes" --via "$(peer a):/volumes" --log-file "$log" -o "${options[$1]}"
@@ -96,6 +96,38 @@ for host in 1 2; do
   docker_on $host rm job >/dev/null
 done
 step "containers that were created during an outage have the ring's volumes"
+
+for host in 1 2; do
+  docker_on $host run --detach --name writer "${common[@]}" -v data:/data shell /bin/sh -ec \
+    "until [ -e /go ]; do sleep 0.2; done; echo waited >/data/host$host; sync /data/host$host" >/dev/null
+done
+docker_on 2 create --name late "${common[@]}" -v overwritten:/data shell /bin/true >/dev/null
+writers=$(for host in 1 2; do docker_on $host inspect --format '{{.State.Pid}}' writer; done)
+kill_node a
+sleep 5  # The mounts' leases end.
+for pid in $writers; do touch "/proc/$pid/root/go"; done
+docker_on 2 start late >"$work/log/start" 2>&1 &
+requests=($!)
+docker_on 2 volume create --driver chordfs unwanted >"$work/log/create" 2>&1 &
+requests+=($!)
+docker_on 2 volume rm kept >"$work/log/rm" 2>&1 || true
+wait "${requests[@]}" || true
+has_failed() { docker_on 1 logs writer 2>&1 | contains -e 'Input/output error' -e 'I/O error'; }
+wait_until "the write on host 1 fails" 300 has_failed
+sleep 10
+restart_node a
+is "the writer on host 2" "$(docker_on 2 wait writer) $(chordfs cat /volumes/data/host2)" '0 waited'
+for host in 1 2; do docker_on $host rm --force writer >/dev/null; done
+step "with the manual's options a container waits through an outage that gives another one an error"
+
+on_host 2 test -d "$volumes/kept" || fail "a removal that failed in the outage has acted later"
+on_host 2 test ! -e "$volumes/unwanted" || fail "a creation that failed in the outage has acted later"
+docker_on 2 rm late >/dev/null
+docker_on 2 volume rm overwritten >/dev/null
+for request in create rm start; do
+  grep -q 'the ring does not answer' "$work/log/$request" || fail "$request: $(cat "$work/log/$request")"
+done
+step "requests that failed in the outage have created and removed no volume, and left none in use"
 
 stop_docker 1
 kill_plugin 1

@@ -11,12 +11,13 @@ start_ring a b c
 chordfs mkdir /volumes --via "$(peer a)"
 volumes=$(at volumes)
 mkdir "$volumes"
+page_options=$(awk '$3 == "chordfs" { print $4 }' "$root/packaging/manual/containers.md")
 start_podman_plugin() { start_plugin "$1" "$volumes" --socket "$work/podman$1/plugin.sock"; }
 for host in 1 2; do
   make_host $host
   fails_saying 'not on a ChordFS mount' on_host $host "$bin/chordfs" volume-plugin "$volumes" --socket "$work/unused.sock"
   new_log "mount-host$host"
-  on_host $host "$bin/chordfs-mount" "$volumes" --via "$(via a b):/volumes" --log-file "$log" -o nodirsync
+  on_host $host "$bin/chordfs-mount" "$volumes" --via "$(via a b):/volumes" --log-file "$log" -o "nodirsync,$page_options"
   start_podman_plugin $host
 done
 

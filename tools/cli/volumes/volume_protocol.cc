@@ -35,7 +35,8 @@ Result<JsonObject> carry_out_request(const VolumeStore& store, std::string_view 
     if (method.ends_with("Path")) return JsonObject{{"Mountpoint", utf8(path.string())}};
     return JsonObject{{"Volume", describe_volume(name, path)}};
   }
-  TRY_VOID(store.check_mounted());
+  // The end of a use must be recorded, however late.
+  TRY_VOID(method == "/VolumeDriver.Unmount" ? store.check_mounted() : store.check_answers());
   JsonObject reply;
   if (method == "/VolumeDriver.Create") {
     TRY(const auto options, options_in(request));

@@ -30,6 +30,7 @@ using VolumePath = std::filesystem::path;
 
 /// Docker gives up after a minute. The ring gets longer for an unknown name, which another host may just have created.
 constexpr std::chrono::milliseconds kKnownVolumeTimeout{3'000}, kUnknownVolumeTimeout{30'000};
+constexpr std::chrono::milliseconds kRequestTimeout{50'000};
 
 enum class Presence : std::uint8_t { unknown, present, absent };
 
@@ -120,6 +121,14 @@ Result<void> VolumeStore::check_mounted() const {
                                        printable(directory_.string()))};
   if (struct stat status{}; ::stat((directory_ / ".").c_str(), &status) != 0) return failure_at(directory_);
   return {};
+}
+
+Result<void> VolumeStore::check_answers() const {
+  const auto is_mounted = call_in_child(kRequestTimeout, [&] { return static_cast<bool>(check_mounted()); });
+  if (!is_mounted.has_value())
+    return {Errc::io_error, fmt::format("{}: the ring does not answer", printable(directory_.string()))};
+  // The child cannot hand over its error.
+  return *is_mounted ? Result<void>() : check_mounted();
 }
 
 Result<VolumePath> VolumeStore::path_of(const std::string& name) const {

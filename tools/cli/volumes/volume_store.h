@@ -3,7 +3,7 @@
 //
 // All state is in that directory, so every host that mounts it has the same volumes, and the plugin may be restarted at
 // any time. `.in-use/VOLUME/` has a file for each container that uses a volume, so that no host removes it meanwhile.
-// Thread: one; every call but find() blocks for as long as the mount does.
+// Thread: one; every call but find() and check_answers() blocks for as long as the mount does.
 // Errors: one line for the user of the container engine.
 
 #include <filesystem>
@@ -24,6 +24,9 @@ class VolumeStore {
 
   /// Fails unless the directory is on a ring. Otherwise containers would write to the disk below a missing mount.
   Result<void> check_mounted() const;
+  /// Like check_mounted(), but gives up before Docker does. On a hard mount, a request that the engine has reported as
+  /// failed would otherwise act when the ring is back.
+  Result<void> check_answers() const;
   /// Succeeds if the volume exists with this size, because the engine of each host creates it.
   Result<void> create(const std::string& name, const VolumeOptions& options) const;
   Result<void> remove(const std::string& name) const;
