@@ -21,6 +21,7 @@
 #include "fuse/mount/disk_cache/local_disk_cache.h"
 #include "fuse/mount/restart/keeper.h"
 #include "fuse/mount/restart/replace.h"
+#include "fuse/mount/restart/takeover.h"
 #include "fuse/mount/serve/serve.h"
 #include "fuse/mount/serve/work.h"
 #include "fuse/mount/startup/launch.h"
@@ -222,9 +223,10 @@ Problem run(const Options& options, Launch& launch, Kept& kept) {
   const Inspection inspection(runtime);
   // From here on these signals do not kill the process, but make it unmount. One that comes before the mount exists
   // waits until it does, which takes only a limited time.
-  asio::signal_set signals(io, SIGINT, SIGTERM), hangups(io);
+  asio::signal_set signals(io, SIGINT), hangups(io);
+  if (!has_parent()) signals.add(SIGTERM);
   // Who shows its log on a terminal ends with that.
-  (options.foreground && options.log_file.empty() ? signals : hangups).add(SIGHUP);
+  (options.foreground && options.log_file.empty() && !has_parent() ? signals : hangups).add(SIGHUP);
   survive_signals({SIGINT, SIGTERM, SIGHUP});
   Kept::handles_signals();
   Problem problem;

@@ -1,6 +1,7 @@
 """node.py MOUNT NODE-PID...: see node.sh."""
 
 import concurrent.futures
+import contextlib
 import errno
 import fcntl
 import os
@@ -8,6 +9,7 @@ import pathlib
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -19,7 +21,11 @@ from settings import sized
 TOP = pathlib.Path(sys.argv[1])
 RING = [int(pid) for pid in sys.argv[2:]]
 HOST = pathlib.Path("host").absolute()
-node = Role("node", "--state", HOST / "state", "--node-id", "worker", socket="node.sock")
+# Without an API server the node takes the zone that it has last read.
+os.environ.pop("KUBERNETES_SERVICE_HOST", None)
+(HOST / "state").mkdir()
+(HOST / "state/zone").write_text("east\n")
+node = Role("node", "--state", HOST / "state", "--node-id", "worker", "--zone-from-cluster", socket="node.sock")
 mounter = Role("mounter", "--state", HOST / "state")
 
 # It holds a lock and an unlinked file, appends numbers to both, and answers each byte of input with its count.
@@ -107,6 +113,21 @@ def volumes_share_one_mount():
     wait_until("the unused mount ends", lambda: len(children(mounter.process.pid)) == 1)
 
 
+def new_mounts_get_the_workers_zone():
+    def zones():
+        lines = (pathlib.Path(f"/proc/{keeper}/cmdline").read_text() for keeper in children(mounter.process.pid))
+        return sorted(re.findall(r"zone=(\w+)", line)[-1] for line in lines)
+
+    (HOST / "state/zone").write_text("west\n")
+    restart(node, signal.SIGTERM)
+    publish("shared")
+    assert zones() == ["east"]
+    publish("new", "/data", "noatime")
+    publish("named", "/data", "zone=north")
+    assert zones() == ["east", "north", "west"]
+    unpublish("shared", "new", "named")
+
+
 def restart(role, number):
     role.stop(number)
     role.start()
@@ -186,6 +207,85 @@ def the_death_of_both_is_reported():
     assert (publish("rw") / "file").read_bytes() == b"x" * MIB
 
 
+@contextlib.contextmanager
+def container(script):
+    """Runs the script in a mount namespace, and waits for its first line. The end of its input is its SIGTERM."""
+    with subprocess.Popen(["unshare", "--mount", "sh", "-ec", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
+        assert shell.stdout.readline()
+        yield
+    assert shell.returncode == 0
+
+
+@contextlib.contextmanager
+def kubelet():
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.bind("\0/device-plugins/kubelet.sock")
+        listener.listen()
+        yield
+
+
+def terminate_both(first, reaches_children=False):
+    """systemd's SIGTERM reaches the children too, a container runtime's does not."""
+    keepers = children(mounter.process.pid) if reaches_children else []
+    for pid in keepers + [server for keeper in keepers for server in children(keeper)]:
+        os.kill(pid, signal.SIGTERM)
+    if first is mounter:
+        mounter.process.terminate()
+        mounter.wait_for_line("stopping once")
+        # A node that lets the mounter go immediately has done so by then.
+        time.sleep(0.3)
+    node.stop()
+    mounter.process.terminate()
+
+
+def start_both():
+    node.start()
+    mounter.start()
+    node.wait_for_line("connected to the mounter")
+
+
+def outlast_an_abandoned_mount():
+    time.sleep(sized(0, 15))
+
+
+def a_reboot_waits_for_the_pods_alone():
+    """The kubelet is dead, and unpublishes nothing. A service has a copy of the host's mounts."""
+    os.mkdir("volume")
+    for first, reaches_children in ((mounter, True), (mounter, False), (node, True))[:sized(1, 3)]:
+        with container("echo; cat"):
+            with container(f"mount --bind {HOST}/rw volume; echo; cat; echo saved >volume/state"):
+                terminate_both(first, reaches_children)
+                outlast_an_abandoned_mount()
+            assert mounter.process.wait() == 0
+        assert (TOP / "data/state").read_text() == "saved\n"
+        start_both()
+        (publish("rw") / "state").unlink()
+
+
+def a_kubelet_keeps_published_volumes_alone():
+    with kubelet():
+        if sized(False, True):
+            terminate_both(mounter)
+            outlast_an_abandoned_mount()
+            node.start()
+            assert mounter.process.wait() == 0
+            mounter.start()
+        (HOST / "rw/state").write_text("saved")
+        unpublish("rw")
+        terminate_both(node)
+        assert mounter.process.wait() == 0
+    start_both()
+    assert (publish("rw") / "state").read_text() == "saved"
+
+
+def a_reboot_ends_in_an_outage():
+    with frozen(RING):
+        terminate_both(mounter, reaches_children=True)
+        assert mounter.process.wait() == 0
+    start_both()
+    publish("rw")
+
+
 def requests_served():
     total = 0
     for address in os.environ["METRICS"].split():
@@ -235,6 +335,7 @@ def an_outage_stops_new_pods_and_no_deletion():
 
 
 run_steps(nothing_is_published_by_mistake, volumes_share_one_mount, restarts_disturb_no_writer, the_death_of_both_is_reported,
-          idle_volumes_cost_no_requests, an_outage_stops_new_pods_and_no_deletion)
+          new_mounts_get_the_workers_zone, a_reboot_waits_for_the_pods_alone, a_kubelet_keeps_published_volumes_alone,
+          *sized((), (a_reboot_ends_in_an_outage,)), idle_volumes_cost_no_requests, an_outage_stops_new_pods_and_no_deletion)
 node.stop()
 mounter.stop()

@@ -50,6 +50,10 @@ void pass_on(int signal) {
   errno = before;
 }
 
+void pass_on_from_parent(int /*signal*/, siginfo_t* sent, void* /*context*/) {
+  if (sent->si_pid == getppid()) pass_on(SIGINT);
+}
+
 std::atomic<bool> hands_over = false;
 /// This dead server has a thread that waits in the kernel. The present server must live until it has released that.
 std::atomic<pid_t> stuck_server = 0;
@@ -78,14 +82,19 @@ void pass_signals_to(pid_t server) {
   sigset_t signals;
   sigemptyset(&signals);
   for (const int signal : kPassedOn) sigaddset(&signals, signal);
-  const bool has_parent = std::getenv(kParentVariable) != nullptr;
-  if (has_parent) sigaddset(&signals, kHandOverSignal);
+  if (has_parent()) sigaddset(&signals, kHandOverSignal);
   sigprocmask(SIG_BLOCK, &signals, nullptr);
-  if (has_parent && !handover_timer) make_handover_timer();
-  if (has_parent) std::signal(kHandOverSignal, kill_for_handover);
+  if (has_parent() && !handover_timer) make_handover_timer();
+  if (has_parent()) std::signal(kHandOverSignal, kill_for_handover);
   present_server = server;
   for (const int signal : kPassedOn) std::signal(signal, server == 0 ? SIG_DFL : pass_on);
   if (server == 0) return;
+  if (has_parent()) {
+    struct sigaction action{};
+    action.sa_sigaction = pass_on_from_parent;
+    action.sa_flags = SA_SIGINFO | SA_RESTART;
+    sigaction(SIGTERM, &action, nullptr);
+  }
   if (ending_signal != 0) kill(server, ending_signal);
   sigprocmask(SIG_UNBLOCK, &signals, nullptr);
 }
@@ -227,7 +236,7 @@ int Keeper::run(const Serve& serve) {
 int Keeper::be_server(const Serve& serve, Line& line, pid_t keeper) {
   prctl(PR_SET_NAME, control_.process_name.get().c_str());
   // Launch::detach() ends this for the first server, once it serves.
-  if (device_ < 0) prctl(PR_SET_PDEATHSIG, SIGTERM);
+  if (device_ < 0) prctl(PR_SET_PDEATHSIG, unmount_signal());
   Kept kept(memory_, line, device_, keeper);
   return serve(kept);
 }

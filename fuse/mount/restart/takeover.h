@@ -19,6 +19,17 @@ inline constexpr const char* kParentVariable = "CHORDFS_KEEPER_PARENT";
 inline constexpr int kHandOverSignal = SIGUSR2;
 inline constexpr int kHandedOver = 75;
 
+/// Only that parent's SIGTERM then ends the mount. In a reboot systemd sends one to every process, while programs still
+/// need the mount to save their state.
+inline bool has_parent() {
+  return std::getenv(kParentVariable) != nullptr;
+}
+
+/// Returns the signal with which a keeper has its server unmount.
+inline int unmount_signal() {
+  return has_parent() ? SIGINT : SIGTERM;
+}
+
 /// Passes a descriptor to the next program that this process executes.
 inline void bequeath(const char* variable, int descriptor) {
   fcntl(descriptor, F_SETFD, 0);

@@ -1,5 +1,6 @@
 #include "tools/csi/mounter/channel.h"
 
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -56,6 +57,11 @@ std::optional<Channel::Received> Channel::receive() const {
   Received received{.descriptors = MountDescriptors(packet->descriptors.begin(), packet->descriptors.end())};
   if (!received.message.ParseFromString(packet->text)) return std::nullopt;
   return received;
+}
+
+bool Channel::wait_for(std::chrono::milliseconds timeout) const {
+  pollfd asked{.fd = socket(), .events = POLLIN};
+  return ::poll(&asked, 1, static_cast<int>(timeout.count())) == 1;
 }
 
 }  // namespace chordfs::csi

@@ -1,6 +1,7 @@
 #pragma once
 // A Channel is the connection between the roles `node` and `mounter`. Thread: one may send while another receives.
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <vector>
@@ -32,6 +33,8 @@ class Channel {
   /// If the other side is gone, receive() reports it.
   void send(MountMessage::Kind kind, MountMessage message = {}, const MountDescriptors& descriptors = {}) const;
   std::optional<Received> receive() const;
+  /// Returns true as soon as receive() would not wait, and false after the timeout.
+  bool wait_for(std::chrono::milliseconds timeout) const;
 
  private:
   explicit Channel(int socket) : socket_(socket) {}

@@ -35,9 +35,11 @@ bool is_readable(const Descriptor& descriptor) {
   ::setpgid(0, 0);
   // A container runtime may leave the other processes of a killed mounter running.
   ::prctl(PR_SET_PDEATHSIG, mount::kHandOverSignal);
-  sigset_t none;
-  sigemptyset(&none);
-  sigprocmask(SIG_SETMASK, &none, nullptr);
+  // SIGTERM waits until the keeper can tell who has sent it.
+  sigset_t blocked;
+  sigemptyset(&blocked);
+  sigaddset(&blocked, SIGTERM);
+  sigprocmask(SIG_SETMASK, &blocked, nullptr);
   std::vector<char*> words;
   for (auto& word : command) words.push_back(word.data());
   words.push_back(nullptr);
@@ -110,6 +112,8 @@ MountProcess::End MountProcess::reap() {
 }
 
 void MountProcess::begin_flush(const std::string& mount_point) {
+  if (is_flushing()) return;
+  has_flushed_ = false;
   flusher_ = ::fork();
   if (flusher_ != 0) return;
   ::close_range(0, UINT_MAX, 0);
@@ -118,8 +122,12 @@ void MountProcess::begin_flush(const std::string& mount_point) {
 
 bool MountProcess::is_flushing() {
   int status = 0;
-  if (flusher_ > 0 && ::waitpid(flusher_, &status, WNOHANG) != 0) flusher_ = 0;
-  if (status != 0) spdlog::warn("a mount could not flush all changes: the next mounter goes on with what it still has");
+  if (flusher_ > 0 && ::waitpid(flusher_, &status, WNOHANG) != 0) {
+    flusher_ = 0;
+    has_flushed_ = status == 0;
+  }
+  if (status != 0)
+    spdlog::warn("a mount could not flush all changes, and keeps those that it still has: see chordfs status");
   return flusher_ > 0;
 }
 

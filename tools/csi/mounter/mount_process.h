@@ -30,13 +30,17 @@ class MountProcess {
   void signal(int number) const;
   End reap();
 
-  /// Another child process makes all that was written through the mount durable.
+  /// Another child process makes all that was written through the mount durable. One that runs already goes on.
   void begin_flush(const std::string& mount_point);
   bool is_flushing();
+  /// Returns true if is_flushing() has seen the latest flush succeed.
+  bool has_flushed() const { return has_flushed_; }
   void cancel_flush() const;
+  pid_t flusher() const { return flusher_; }
 
  private:
   pid_t keeper_ = 0, flusher_ = 0;
+  bool has_flushed_ = false;
   Descriptor log_, socket_;
   std::string last_line_;
 };

@@ -11,13 +11,17 @@
 #include <map>
 
 #include "fuse/mount/restart/takeover.h"
+#include "fuse/mount/startup/mount_point.h"
 #include "tools/csi/mounter/channel.h"
 #include "tools/csi/mounter/mount_process.h"
+#include "tools/csi/mounter/worker.h"
 
 namespace chordfs::csi {
 
 namespace {
 constexpr std::chrono::seconds kLastFlushTimeout{10};
+/// A kubelet that is only being restarted is back by then.
+constexpr std::chrono::seconds kAbandonedAfter{10};
 
 class Mounter {
  public:
@@ -42,11 +46,20 @@ class Mounter {
     MountMessage request;
     MountDescriptors descriptors;
     MountProcess process;
-    std::string program;
+    std::string program, device;
+    bool is_published = true;              ///< False only if the node that has last left said so.
+    bool has_last_flush = false;           ///< The latest flush began when no process used the mount.
+    std::chrono::seconds abandoned_for{};  ///< So long there was neither such a process nor a kubelet.
+
+    void note_use() {
+      has_last_flush = false;
+      abandoned_for = {};
+    }
 
     void unmount() {
       // Without descriptors the mount is offered to no later node, and is not resumed.
       descriptors.clear();
+      process.cancel_flush();
       process.signal(SIGTERM);
     }
   };
@@ -63,6 +76,7 @@ class Mounter {
       mount.process.forward_log();
       if (auto descriptors = mount.process.take_descriptors(); !descriptors.empty()) {
         mount.descriptors = std::move(descriptors);
+        mount.device = device_of(name);
         announce(mount);
       }
     }
@@ -70,11 +84,15 @@ class Mounter {
     if (watched[1].revents == 0) return;
     if (!node_.is_open()) {
       node_ = Channel::accept(listener_);
+      for (auto& [name, mount] : mounts_) {
+        mount.is_published = true;
+        mount.note_use();
+      }
     } else if (auto received = node_.receive()) {
       handle(*std::move(received));
     } else {
       node_ = {};
-      may_stop_ = false;
+      may_stop_since_.reset();
     }
   }
 
@@ -89,6 +107,9 @@ class Mounter {
       case MountMessage::UNMOUNT:
         if (known != mounts_.end()) known->second.unmount();
         break;
+      case MountMessage::UNPUBLISHED:
+        if (known != mounts_.end()) known->second.is_published = false;
+        break;
       case MountMessage::HELLO:
         for (const auto& name : directory_.mount_names())
           if (!mounts_.contains(name) && !is_handing_over_) directory_.remove_mount(name);
@@ -97,7 +118,8 @@ class Mounter {
         if (stopping_for_) node_.send(MountMessage::STOPPING);
         break;
       case MountMessage::MAY_STOP:
-        may_stop_ = true;
+        may_stop_since_ = stopping_for_;
+        flush_all();
         hand_over_if_ready();
         break;
       default:
@@ -115,9 +137,21 @@ class Mounter {
     if (asked.descriptors.empty()) ::mkdir(point.c_str(), S_IRWXU);
     spdlog::info("{} {} with {}", asked.descriptors.empty() ? "mounting" : "resuming", point, program);
     std::vector<std::string> command{program, point, "--foreground"};
+    // Of two zones the later one counts.
+    if (const auto& zone = asked.message.zone(); !zone.empty()) command.insert(command.end(), {"-o", "zone=" + zone});
     command.insert(command.end(), asked.message.arguments().begin(), asked.message.arguments().end());
     MountProcess process(std::move(command), directory_.keys_of(name), asked.descriptors);
-    return {std::move(asked.message), std::move(asked.descriptors), std::move(process), program};
+    return {std::move(asked.message), std::move(asked.descriptors), std::move(process), program, device_of(name)};
+  }
+
+  std::string device_of(const std::string& name) const {
+    return mount::mounted_at(directory_.mount_point(name)).value_or(MountEntry()).device;
+  }
+
+  /// The machine may be going down, and the memory files with it.
+  void flush_all() {
+    for (auto& [name, mount] : mounts_)
+      if (!mount.descriptors.empty()) mount.process.begin_flush(directory_.mount_point(name));
   }
 
   void handle_signal() {
@@ -127,34 +161,54 @@ class Mounter {
       reap();
     } else if (signal.ssi_signo == SIGALRM && stopping_for_) {
       ++*stopping_for_;
+      if (!node_.is_open())
+        for (auto& [name, mount] : mounts_) end_if_unneeded(mount);
       ::alarm(1);
     } else if (!stopping_for_) {
-      spdlog::info("stopping once the node plugin holds the {} mounts", mounts_.size());
+      spdlog::info("stopping once the node plugin holds the {} mounts, or their pods are gone", mounts_.size());
       stopping_for_.emplace(0);
-      // The machine may be going down, and the memory files with it.
-      for (auto& [name, mount] : mounts_)
-        if (!mount.descriptors.empty()) mount.process.begin_flush(directory_.mount_point(name));
+      flush_all();
       node_.send(MountMessage::STOPPING);
       ::alarm(1);
     }
     hand_over_if_ready();
   }
 
+  /// Runs each second while no node is there to hand over to, as in a reboot.
+  void end_if_unneeded(Mount& mount) const {
+    auto& process = mount.process;
+    // This mount is still starting, or systemd's SIGTERM has swallowed the one that was to end it.
+    if (mount.descriptors.empty()) return mount.unmount();
+    if (mount.is_published && is_in_use(mount.device, process.flusher())) return mount.note_use();
+    const auto point = directory_.mount_point(mount.request.name());
+    const bool is_idle = !process.is_flushing(), is_flushed = mount.has_last_flush && process.has_flushed();
+    // A kubelet may start a container on a published volume, and brings a node plugin that can outlast an outage.
+    mount.abandoned_for = is_kubelet_running() ? 0s : mount.abandoned_for + 1s;
+    if ((is_flushed && !mount.is_published) || mount.abandoned_for >= kAbandonedAfter) {
+      spdlog::info("no pod uses {} any more", point);
+      mount.unmount();
+    } else if (is_idle && !is_flushed) {
+      process.begin_flush(point);
+      mount.has_last_flush = true;
+    }
+  }
+
   void hand_over_if_ready() {
     if (!stopping_for_ || has_given_up_) return;
-    if (!may_stop_) {
+    if (!may_stop_since_) {
       has_given_up_ = *stopping_for_ >= kHandOverTimeout;
       if (has_given_up_)
         for (auto& [name, mount] : mounts_) mount.unmount();
       return;
     }
     // No mount pauses while another one still flushes.
+    const auto flushing_for = *stopping_for_ - *may_stop_since_;
     bool is_flushing = false;
     for (auto& [name, mount] : mounts_) {
-      if (*stopping_for_ >= kLastFlushTimeout) mount.process.cancel_flush();
+      if (flushing_for >= kLastFlushTimeout) mount.process.cancel_flush();
       is_flushing = mount.process.is_flushing() || is_flushing;
     }
-    if (is_flushing && *stopping_for_ < 2 * kLastFlushTimeout) return;
+    if (is_flushing && flushing_for < 2 * kLastFlushTimeout) return;
     is_handing_over_ = true;
     for (const auto& [name, mount] : mounts_) mount.process.signal(mount::kHandOverSignal);
   }
@@ -190,8 +244,8 @@ class Mounter {
   Descriptor listener_, signals_;
   Channel node_;
   std::map<std::string, Mount> mounts_;
-  std::optional<std::chrono::seconds> stopping_for_;
-  bool may_stop_ = false, is_handing_over_ = false, has_given_up_ = false;
+  std::optional<std::chrono::seconds> stopping_for_, may_stop_since_;  ///< Both count from SIGTERM.
+  bool is_handing_over_ = false, has_given_up_ = false;
 };
 }  // namespace
 

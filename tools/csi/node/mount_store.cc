@@ -13,10 +13,15 @@ constexpr auto kReconnectEvery = 50ms;
 constexpr auto kMaintainEvery = 5s;
 /// The kubelet gives a call two minutes.
 constexpr auto kMounterTimeout = 30s;
+/// In a reboot this role's own SIGTERM follows, and a mounter that has left by then has no successor.
+constexpr auto kPermitStopAfter = 5s;
 }  // namespace
 
-MountStore::MountStore(const StateDirectory& directory)
-    : directory_(directory), connection_([this] { keep_connected(); }), maintenance_([this] { keep_maintaining(); }) {}
+MountStore::MountStore(const StateDirectory& directory, std::string zone)
+    : directory_(directory),
+      zone_(std::move(zone)),
+      connection_([this] { keep_connected(); }),
+      maintenance_([this] { keep_maintaining(); }) {}
 
 std::shared_ptr<MountStore::Mount> MountStore::entry(const std::string& name) {
   auto& mount = mounts_[name];
@@ -37,6 +42,7 @@ Result<MountStore::Use> MountStore::acquire(const std::string& name, const Membe
   const auto mount = entry(name);
   if (is_new) {
     mount->message.set_name(name);
+    mount->message.set_zone(zone_);
     mount->message.mutable_arguments()->Add(arguments.begin(), arguments.end());
     mounter_.send(MountMessage::MOUNT, mount->message);
   }
@@ -44,6 +50,7 @@ Result<MountStore::Use> MountStore::acquire(const std::string& name, const Membe
     return {Errc::unavailable, "cannot mount the ring: it does not answer. See chordfs status"};
   if (mount->state != Mount::State::serving)
     return {Errc::unavailable, "cannot mount the ring: " + mount->message.error()};
+  if (is_exiting_) return {Errc::unavailable, "the ChordFS node plugin is stopping: see its pod, chordfs-node"};
   ++mount->uses;
   mount->was_idle = false;
   return Use(&mount->point, [this, mount](const std::string*) {
@@ -57,8 +64,11 @@ Result<void> MountStore::prepare_to_exit() {
   is_exiting_ = true;
   const auto is_safe = [this] { return is_mounter_ready_ || mounts_.empty(); };
   if (!is_safe()) spdlog::info("stopping once a mounter holds the {} mounts", mounts_.size());
-  if (changed_.wait_for(lock, kHandOverTimeout, is_safe)) return {};
-  return {Errc::timed_out, "no mounter has taken the mounts over: delete the pods that use them"};
+  if (!changed_.wait_for(lock, kHandOverTimeout, is_safe))
+    return {Errc::timed_out, "no mounter has taken the mounts over: delete the pods that use them"};
+  for (const auto& [name, mount] : mounts_)
+    if (mount->uses == 0 && !has_bind_mounts(mount->point)) mounter_.send(MountMessage::UNPUBLISHED, mount->message);
+  return {};
 }
 
 void MountStore::keep_connected() {
@@ -67,14 +77,30 @@ void MountStore::keep_connected() {
     if (!mounter_.is_open()) continue;
     for (const auto& [name, mount] : mounts_) mounter_.send(MountMessage::MOUNT, mount->message, mount->descriptors);
     mounter_.send(MountMessage::HELLO);
-    while (mounter_.is_open()) {
-      lock.unlock();
-      auto received = mounter_.receive();
-      lock.lock();
-      received ? handle(*std::move(received)) : disconnect();
-      changed_.notify_all();
-    }
+    while (mounter_.is_open()) serve_next(lock);
   }
+}
+
+void MountStore::serve_next(Lock& lock) {
+  lock.unlock();
+  const bool is_due = is_stop_requested_ && !mounter_.wait_for(kPermitStopAfter);
+  auto received = is_due ? std::nullopt : mounter_.receive();
+  lock.lock();
+  if (is_due)
+    permit_stop();
+  else if (received)
+    handle(*std::move(received));
+  else
+    disconnect();
+  changed_.notify_all();
+}
+
+void MountStore::permit_stop() {
+  is_stop_requested_ = false;
+  // If both are told to stop, the node goes first, because only the mounter can serve.
+  if (is_exiting_) return;
+  is_mounter_ready_ = false;
+  mounter_.send(MountMessage::MAY_STOP);
 }
 
 void MountStore::handle(Channel::Received received) {
@@ -88,15 +114,15 @@ void MountStore::handle(Channel::Received received) {
   } else if (kind == MountMessage::WELCOME) {
     spdlog::info("connected to the mounter, holding {} mounts", mounts_.size());
     is_mounter_ready_ = true;
-  } else if (kind == MountMessage::STOPPING && !is_exiting_) {
-    // If both are told to stop, this decides who goes first.
-    is_mounter_ready_ = false;
-    mounter_.send(MountMessage::MAY_STOP);
+  } else if (kind == MountMessage::STOPPING) {
+    spdlog::info("the mounter wants to stop");
+    is_stop_requested_ = true;
   }
 }
 
 void MountStore::disconnect() {
   mounter_ = {};
+  is_stop_requested_ = false;
   is_mounter_ready_ = false;
   std::erase_if(mounts_, [](const auto& named) {
     auto& mount = *named.second;

@@ -21,7 +21,8 @@ class MountStore {
   /// A mount point. The mount stays for as long as a copy of this pointer exists, or a bind mount of it.
   using Use = std::shared_ptr<const std::string>;
 
-  explicit MountStore(const StateDirectory& directory);
+  /// New mounts get this zone, unless it is empty or their arguments name one.
+  MountStore(const StateDirectory& directory, std::string zone);
 
   /// Returns the mount with this name. If there is none, chordfs-mount is started with this key and these arguments.
   Result<Use> acquire(const std::string& name, const MemberKey& key, const std::vector<std::string>& arguments);
@@ -41,18 +42,22 @@ class MountStore {
   using Lock = std::unique_lock<std::mutex>;
 
   [[noreturn]] void keep_connected();
+  void serve_next(Lock& lock);
   void handle(Channel::Received received);
+  void permit_stop();
   void disconnect();
   std::shared_ptr<Mount> entry(const std::string& name);
   [[noreturn]] void keep_maintaining();
   void maintain(Mount& mount, Lock& lock);
 
   const StateDirectory& directory_;
+  const std::string zone_;
   std::mutex mutex_;
   std::condition_variable changed_;
   Channel mounter_;
   std::map<std::string, std::shared_ptr<Mount>> mounts_;
-  bool is_mounter_ready_ = false;  ///< It holds all mounts, and has no permission to stop.
+  bool is_mounter_ready_ = false;   ///< It holds all mounts, and has no permission to stop.
+  bool is_stop_requested_ = false;  ///< The mounter waits for that permission. Only `connection_` uses this.
   bool is_exiting_ = false;
   std::thread connection_, maintenance_;
 };

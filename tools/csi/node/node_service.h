@@ -10,6 +10,7 @@ namespace chordfs::csi {
 struct NodeOptions {
   std::string socket, via, node_id;
   std::string registration_socket;  ///< Empty if there is no kubelet.
+  std::string zone;                 ///< For new mounts whose options name none. It may be empty.
 };
 
 /// Returns after SIGTERM. Its threads run on, so the process must then end without destructors.
