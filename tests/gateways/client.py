@@ -2,24 +2,30 @@
 
     client.py ADDRESS PORT
 
-Each connection gets a process, and so a lock owner, of its own. Its first line is a directory or a URL (nfs:// or smb://).
-Each further line is a method of the client with its arguments. The reply is one line: a result, "ok", or an error's name.
+Each connection gets a process, and so a lock owner, of its own. Its first line is a directory or a URL (nfs://, smb://, or
+http(s):// for S3). Each further line is a method of the client with its arguments. The reply is one line: a result, "ok", or
+an error's name.
 """
+import contextlib
 import ctypes
 import ctypes.util
 import errno
 import fcntl
 import hashlib
+import http.client
 import os
 import random
 import re
 import socketserver
 import subprocess
 import sys
+import tempfile
+import urllib.parse
 
 USER = 4321
 CHUNK_BYTES = 1 << 19
 LOCK_BYTES = 100
+TIMEOUT_SECONDS = 300
 
 
 class ProtocolError(Exception):
@@ -118,6 +124,7 @@ class Libnfs(Client):
         self.context, self.file = ctypes.c_void_p(self.lib.nfs_init_context()), ctypes.c_void_p()
         parts = self.lib.nfs_parse_url_dir(self.context, url.encode())
         self.lib.nfs_set_dircache(self.context, 0)
+        self.lib.nfs_set_timeout(self.context, TIMEOUT_SECONDS * 1000)
         # libnfs 4.0 cannot encode a large NFSv4 write.
         self.write_bytes_max = 3072 if "version=4" in url else CHUNK_BYTES
         self.call("mount", parts[0], parts[1])
@@ -136,8 +143,8 @@ class Libnfs(Client):
         # Over NFSv4, libnfs creates only exclusively.
         try:
             self.call("open", path, flags & ~os.O_CREAT, ctypes.byref(self.file))
-        except ProtocolError:
-            if not flags & os.O_CREAT:
+        except ProtocolError as error:
+            if not flags & os.O_CREAT or "NOENT" not in str(error):
                 raise
             self.call("create", path, flags, 0o644, ctypes.byref(self.file))
 
@@ -182,20 +189,33 @@ class Smbclient(Client):
     """Each call is a session of its own, so no file stays open."""
 
     def __init__(self, url):
-        self.share = url.removeprefix("smb:")
+        self.program = ["smbclient", url.removeprefix("smb:"), "-s", os.devnull, "-U", "alice%secret", "-t", str(TIMEOUT_SECONDS)]
+        self.session = None
         self.run("pwd")
 
-    def run(self, command, data=b""):
-        done = subprocess.run(["smbclient", self.share, "-s", os.devnull, "-U", "alice%secret", "-t", "300", "-c", command],
-                              input=data, capture_output=True, check=False)
-        if status := re.search(rb"NT_STATUS_\w+", done.stdout + done.stderr):
+    def start(self, *command):
+        return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+    def log_in(self):
+        """Begins the next call's session now. The timeout applies only once smbclient has connected."""
+        self.session = self.start("stdbuf", "-oL", *self.program)
+        os.write(self.session.stdin.fileno(), b"pwd\n")
+        next(line for line in self.session.stdout if b"Current directory" in line)
+
+    def run(self, command):
+        process, typed = (self.session, f"{command}\n") if self.session else (self.start(*self.program, "-c", command), "")
+        self.session = None
+        output, errors = process.communicate(typed.encode())
+        if status := re.search(rb"NT_STATUS_\w+", output + errors):
             raise ProtocolError(status[0].decode())
-        if done.returncode != 0:
-            raise ProtocolError(repr(done.stdout + done.stderr))
-        return done.stdout
+        if process.returncode != 0:
+            raise ProtocolError(repr(output + errors))
+        return output
 
     def store(self, path, data):
-        self.run(f"put - {path}", data)
+        with tempfile.NamedTemporaryFile(buffering=0) as file:
+            file.write(data)
+            self.upload(file.name, path)
 
     def load(self, path):
         return self.run(f"get {path} -")
@@ -212,8 +232,123 @@ class Smbclient(Client):
     def names(self, path):
         return re.findall(r"^  (\S+)", self.run(f"ls {path}/*").decode(), re.MULTILINE)
 
+    def streams(self, path):
+        return " ".join(sorted(re.findall(r"^stream: \[:([^:]+):", self.run(f"allinfo {path}").decode(), re.MULTILINE)))
+
+    def upload(self, file, path):
+        self.run(f"put {file} {path}")
+
     def versions(self, path):
         return " ".join(sorted(re.findall(r"^@GMT\S+", self.run(f"allinfo {path}").decode(), re.MULTILINE)))
+
+
+class S3(Client):
+    """A path is BUCKET/KEY. Only s3.sh runs this file with a Python that has boto3."""
+
+    def __init__(self, url, secret="SECRET_KEY", checksums="when_supported"):
+        import boto3
+        import botocore.config
+        config = botocore.config.Config(signature_version="s3v4", retries={"total_max_attempts": 1}, read_timeout=TIMEOUT_SECONDS,
+                                        request_checksum_calculation=checksums)
+        self.s3 = boto3.client("s3", endpoint_url=url, aws_access_key_id="ACCESS_KEY", aws_secret_access_key=secret,
+                               region_name="us-east-1", config=config)
+
+    def call(self, name, path, **arguments):
+        place = dict(zip(("Bucket", "Key"), path.split("/", 1))) if path else {}
+        try:
+            return getattr(self.s3, name)(**place, **arguments)
+        except self.s3.exceptions.ClientError as error:
+            raise ProtocolError(error.response["Error"]["Code"]) from error
+
+    def store(self, path, data):
+        self.call("put_object", path, Body=data)
+
+    def load(self, path):
+        return self.call("get_object", path)["Body"].read()
+
+    def mkdir(self, bucket):
+        self.call("create_bucket", bucket)
+
+    def rmdir(self, bucket):
+        self.call("delete_bucket", bucket)
+
+    def buckets(self):
+        return " ".join(sorted(bucket["Name"] for bucket in self.call("list_buckets", "")["Buckets"]))
+
+    def rename(self, old, new):
+        self.call("copy_object", new, CopySource=old)
+        self.unlink(old)
+
+    def unlink(self, path):
+        self.call("delete_object", path)
+
+    def names(self, path):
+        bucket, _, prefix = f"{path}/".partition("/")
+        arguments = {"Prefix": prefix, "Delimiter": "/", "MaxKeys": 400}
+        while True:
+            page = self.call("list_objects_v2", bucket, **arguments)
+            yield from (entry["Key"].removeprefix(prefix) for entry in page.get("Contents", []))
+            yield from (entry["Prefix"].removeprefix(prefix) for entry in page.get("CommonPrefixes", []))
+            if not page["IsTruncated"]:
+                return
+            arguments["ContinuationToken"] = page["NextContinuationToken"]
+
+    def range(self, path, span):
+        return self.call("get_object", path, Range=f"bytes={span}")["Body"].read().decode()
+
+    def put_with(self, path, text, parameter, value):
+        self.call("put_object", path, Body=text.encode(), **{parameter: {"note": value} if parameter == "Metadata" else value})
+
+    def metadata(self, path):
+        head = self.call("head_object", path)
+        return " ".join([head["ContentType"], *head["Metadata"].values()])
+
+    def tag(self, path):
+        self.call("put_object_tagging", path, Tagging={"TagSet": [{"Key": "colour", "Value": "red"}]})
+
+    def make_private(self, path):
+        self.call("put_object_acl", path, ACL="private")
+
+    def keep_versions(self, bucket):
+        self.call("put_bucket_versioning", bucket, VersioningConfiguration={"Status": "Enabled"})
+
+    def begin_parts(self, path):
+        self.parts = []
+        return self.call("create_multipart_upload", path)["UploadId"]
+
+    def put_part(self, path, upload, number, file):
+        with open(file, "rb") as body:
+            part = self.call("upload_part", path, UploadId=upload, PartNumber=int(number), Body=body)
+        self.parts.append({"PartNumber": int(number), "ETag": part["ETag"]})
+
+    def complete_parts(self, path, upload):
+        parts = sorted(self.parts, key=lambda part: part["PartNumber"])
+        self.call("complete_multipart_upload", path, UploadId=upload, MultipartUpload={"Parts": parts})
+
+    def abort_parts(self, path, upload):
+        self.call("abort_multipart_upload", path, UploadId=upload)
+
+    def put_first_half(self, path, letter):
+        bucket, key = path.split("/", 1)
+        url = urllib.parse.urlsplit(self.s3.generate_presigned_url("put_object", {"Bucket": bucket, "Key": key}))
+        self.half = letter.encode() * (2 << 20)
+        self.connection = http.client.HTTPConnection(url.netloc)
+        self.connection.request("PUT", f"{url.path}?{url.query}", self.half, {"Content-Length": 2 * len(self.half)})
+
+    def put_second_half(self):
+        self.connection.send(self.half)
+        return self.connection.getresponse().status
+
+    def hang_up(self):
+        self.connection.close()
+
+    def put_many(self, bucket, log):
+        """Each object holds its key. The log gets the keys that were acknowledged before the server went away."""
+        import botocore.exceptions
+        with open(log, "w", buffering=1) as acknowledged, contextlib.suppress(botocore.exceptions.BotoCoreError):
+            for key in range(10000):
+                self.put(f"{bucket}/{key}", f"{key}\n")
+                print(key, file=acknowledged)
 
 
 class Session(socketserver.StreamRequestHandler):
@@ -222,7 +357,7 @@ class Session(socketserver.StreamRequestHandler):
     def execute(self, word, *arguments):
         if self.client:
             return getattr(self.client, word)(*arguments)
-        self.client = {"nfs:": Libnfs, "smb:": Smbclient}.get(word[:4], Posix)(word)
+        self.client = {"nfs:": Libnfs, "smb:": Smbclient, "http": S3}.get(word[:4], Posix)(word, *arguments)
 
     def handle(self):
         for line in self.rfile:

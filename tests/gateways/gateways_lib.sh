@@ -6,7 +6,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 
 servers=/usr/local/lib/chordfs-tests/gateways
-[ -d $servers ] || skip "nfs-ganesha and Samba are missing: packaging/install-build-deps.sh gateways"
+[ -d $servers ] || skip "nfs-ganesha and Samba are missing: tests/gateways/install.sh"
 # shellcheck source=tests/mount/lib/hosts_lib.sh
 . "$here/lib/hosts_lib.sh"
 user=4321
@@ -70,8 +70,10 @@ wait_for_server() {  # wait_for_server NAME CONDITION...
 }
 listens() { on_host "$1" ss -Hltn "sport = $2" | contains .; }
 
+# A host has metadata write-back by default, but the test may run in a container.
+gateway_options=nodirsync,$(from_page "${fstab_block:-/etc/fstab}" | awk '$3 == "chordfs" { print $4 }')
 mount_gateway() {
-  start_server fuse "$1" "$bin/chordfs-mount" /mnt/dht --via "$(via a b c)" -f -o nodirsync
+  start_server fuse "$1" "$bin/chordfs-mount" /mnt/dht --via "$(via a b c)" -f -o "$gateway_options"
   wait_for_server "fuse$1" on_host "$1" mountpoint -q /mnt/dht
 }
 unmount_gateway() {
@@ -117,11 +119,15 @@ before_finish() {
 declare -A client_fd=()
 nfs_url() { echo "nfs://10.9.$1.2/shared?version=$2&uid=${3:-$user}&gid=${3:-$user}"; }  # nfs_url HOST VERSION [USER]
 smb_url() { echo "smb://10.9.$1.2/shared"; }
-ask() {
+send() { echo "${*:2}" >&"${client_fd[$1]}"; }
+receive() {
   local reply
-  echo "${*:2}" >&"${client_fd[$1]}"
   read -r -t "$(time_limit 300)" -u "${client_fd[$1]}" reply || fail "no reply: $*"
   echo "$reply"
+}
+ask() {
+  send "$@"
+  receive "$@"
 }
 expect() { is "${*:2}" "$(ask "${@:2}")" "$1"; }
 replies() { [ "$(ask "${@:2}")" = "$1" ]; }
@@ -149,7 +155,7 @@ check_files() {  # check_files CLIENT QUOTA-ERROR
   expect "$checksum" direct checksum "$1/file"
   expect "$(echo {1000..1999})" "$1" ls wide
   expect "$2" "$1" fill "limited/$1" 3
-  rm "$shared/limited/$1"
+  rm -f "$shared/limited/$1"
 }
 # The reader asks before each change too, so that any cache has the old answer.
 check_visibility() {  # check_visibility WRITER READER
@@ -157,7 +163,7 @@ check_visibility() {  # check_visibility WRITER READER
   step "$2 sees each change of $1 in its next call"
   ok "$1" mkdir "$directory"
   expect '' "$2" ls "$directory"
-  [[ $(ask "$2" get "$directory/file") =~ NOENT|NOT_FOUND ]] || fail "$2 finds a file that does not exist"
+  [[ $(ask "$2" get "$directory/file") =~ NOENT|NOT_FOUND|NoSuchKey ]] || fail "$2 finds a file that does not exist"
   for text in one two longer; do
     ok "$1" put "$directory/file" $text
     expect $text "$2" get "$directory/file"
@@ -168,6 +174,21 @@ check_visibility() {  # check_visibility WRITER READER
   expect renamed "$2" get "$directory/file"
   ok "$1" unlink "$directory/file"
   expect '' "$2" ls "$directory"
+}
+# The direct mount has the default timeout, so its error shows that the outage is long enough.
+check_outage() {  # check_outage CLIENT...
+  local client
+  step "$*: calls wait through an outage that makes calls on a default mount fail"
+  ok direct mkdir outage
+  sync "$shared"
+  kill -s STOP "${node_pid[@]}"
+  sleep 5  # The mounts' leases end.
+  for client; do send "$client" put "outage/$client" waited; done
+  expect EIO direct get absent
+  sleep 10
+  kill -s CONT "${node_pid[@]}"
+  is "the replies of $*" "$(for client; do receive "$client"; done | xargs)" "$(for client; do echo ok; done | xargs)"
+  for client; do expect waited direct get "outage/$client"; done
 }
 
 # ---- Setup ----

@@ -50,6 +50,7 @@ for client in nfs1 nfs2 smb1 smb2 v3; do client_host=10.0.0.9 connect $client /m
 check_files v3 EDQUOT
 check_files nfs1 EDQUOT
 check_files smb1 ENOSPC
+check_outage v3 nfs1 smb1
 
 check_lock() {  # check_lock HOLDER OTHER ERROR
   local file=lock-$1-$2

@@ -38,6 +38,9 @@ truncate -s 3 "$shared/copied/new"
 expect 3 v3_1 size
 ok v3_1 close
 
+# libnfs would lose its NFSv4 lease meanwhile. kernel_clients.sh has a client that renews it.
+check_outage v3_1
+
 step "root is squashed, and other networks are refused"
 connect root "$(nfs_url 1 3 0)"
 expect NFS3ERR_ACCES root mkdir of-root

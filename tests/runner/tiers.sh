@@ -106,7 +106,7 @@ share_kubernetes() {
 }
 
 share_gateways() {
-  phase install-gateways packaging/install-build-deps.sh gateways && check gateways build-test -L '^gateways$'
+  phase install-gateways tests/gateways/install.sh && check gateways build-test -L '^gateways$'
 }
 
 share_arm64() {
