@@ -9,6 +9,9 @@
 #include <vector>
 
 #include "proto/base/at_once.h"
+#include "proto/base/range_set.h"
+#include "proto/snapshots/tree_view.h"
+#include "proto/wire/map_pages.h"
 #include "proto/wire/posix/amount.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
@@ -173,16 +176,32 @@ class RollBack {
     co_return made;
   }
 
+  /// seek() rounds to blocks of 4 KiB, with which the copy would count more in quotas than its original.
+  awaitable<Result<RangeSet>> data_of(wire::Attr file) {
+    const auto snapshot = files_.snapshot_of(file.ino());
+    TreeView view(files_.client(), snapshot.dir, snapshot.cut);
+    const auto ino = files_.origin_of(file.ino());
+    RangeSet data;
+    const auto add = [&](std::uint64_t offset, std::uint64_t length) {
+      if (length > 0 && offset < file.size()) data.add({offset, std::min(offset + length, file.size())});
+    };
+    for (MapPages pages(ino, {0, file.size()}); pages.has_next();) {
+      CO_TRY(const auto page, co_await view.ask_existing(ino, pages.next()));
+      pages.advance(page);
+      add(0, page.inode().inline_data().size());
+      for (const auto& extent : page.extents()) add(extent.offset(), extent.length());
+    }
+    co_return data;
+  }
+
   awaitable<Result<void>> copy_contents(const Opened& from, const Opened& to) {
-    for (std::uint64_t at = 0;;) {
-      CO_TRY(const auto data, co_await files_.seek(from.handle, at, Seek::data));
-      if (!data) break;
-      CO_TRY(const auto hole, co_await files_.seek(from.handle, *data, Seek::hole));
-      for (at = *data; at < hole.value_or(0);) {
-        auto copied = co_await files_.copy(from.handle, at, to.handle, at, *hole - at);
+    CO_TRY(const auto data, co_await data_of(from.attr));
+    for (const auto [begin, end] : data.all()) {
+      for (auto at = begin; at < end;) {
+        auto copied = co_await files_.copy(from.handle, at, to.handle, at, end - at);
         if (copied.code() == Errc::not_supported) {
           CO_TRY(auto bytes,
-                 co_await files_.read(from.handle, at, std::min<std::uint64_t>(*hole - at, kCopiedPieceBytes)));
+                 co_await files_.read(from.handle, at, std::min<std::uint64_t>(end - at, kCopiedPieceBytes)));
           copied = bytes.size();
           CO_TRY_VOID(co_await files_.write(to.handle, at, std::move(bytes)));
         }
