@@ -5,7 +5,17 @@
 
 namespace chordfs::fs {
 
-awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::* wanted) {
+Ancestors::Known Ancestors::known_of(const wire::Attr& attr) {
+  if (attr.nlink() == 0) return {.former_parent = attr.parent()};
+  return {.parent = attr.ino() != kRootIno ? attr.parent() : 0,
+          .has_quota = attr.has_quota(),
+          .is_read_only = attr.read_only() && !is_sealed(attr),
+          .is_sealed = is_sealed(attr),
+          .has_snapshots = attr.has_snapshots(),
+          .has_other_names = attr.type() != wire::FILE_DIRECTORY && attr.nlink() > 1};
+}
+
+awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::* wanted, Walk walk) {
   std::vector<Ino> dirs;
   if (metadata_.is_read_only(ino)) co_return dirs;
   const auto first = ino;
@@ -29,24 +39,30 @@ awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::* wan
       const auto generation = generation_;
       const auto attr = co_await metadata_.get_attr(ino);
       if (!attr && attr.code() != Errc::bad_handle) co_return attr.error();
-      known = attr && attr->nlink() > 0 ? Known{ino != kRootIno ? attr->parent() : 0,
-                                                attr->has_quota(),
-                                                attr->read_only(),
-                                                attr->has_snapshots(),
-                                                attr->type() != wire::FILE_DIRECTORY && attr->nlink() > 1,
-                                                now}
-                                        : Known{.asked = now};
+      known = attr ? known_of(*attr) : Known{};
+      known.asked = now;
       known.generation = generation;
       known_.put(ino, known);
     }
+    if (known.is_sealed && walk != Walk::plain) co_return Error{Errc::read_only, "it is in a deleted volume"};
     if (known.*wanted) dirs.push_back(ino);
-    ino = known.parent;
+    ino = walk == Walk::through_removed && known.parent == 0 ? known.former_parent : known.parent;
   }
   co_return dirs;
 }
 
 awaitable<Result<std::vector<Ino>>> Ancestors::with_quota(Ino dir) {
   return select(has_limits_ && client_.has_quotas() ? dir : 0, &Known::has_quota);
+}
+
+awaitable<Result<std::vector<Ino>>> Ancestors::to_charge(Ino dir) {
+  return select(has_limits_ ? dir : 0, &Known::has_quota, Walk::unless_sealed);
+}
+
+awaitable<Result<void>> Ancestors::check_removed_from(Ino dir) {
+  const auto walked = co_await select(has_limits_ ? dir : 0, &Known::is_sealed, Walk::through_removed);
+  // The file does not depend on these directories, so their other errors do not count.
+  co_return walked.code() == Errc::read_only ? walked.error() : Result<void>();
 }
 
 awaitable<Result<bool>> Ancestors::has_snapshots(Ino ino) {

@@ -12,6 +12,13 @@
 namespace chordfs::fs {
 
 inline constexpr Duration kAncestorsKnownFor = 1s;
+/// A read-only directory with this mode is no mirror, but sealed: nothing below it can be written or created, while
+/// names can still be removed and moved. Mounts notice this only in a ring with quotas, where they walk up anyway.
+inline constexpr std::uint32_t kSealedMode = 01500;
+
+inline bool is_sealed(const wire::Attr& dir) {
+  return dir.read_only() && dir.mode() == kSealedMode;
+}
 
 class Ancestors {
  public:
@@ -28,6 +35,11 @@ class Ancestors {
 
   /// Returns the directory itself and those above it, as far as they have quotas.
   awaitable<Result<std::vector<Ino>>> with_quota(Ino dir);
+  /// Does the same for a write or a new inode, and fails with read_only below a sealed directory.
+  awaitable<Result<std::vector<Ino>>> to_charge(Ino dir);
+  /// Fails with read_only for an open file that was removed from below a sealed directory. Directories that were
+  /// removed after it lead there for as long as the trash has them.
+  awaitable<Result<void>> check_removed_from(Ino dir);
   /// Fails with read_only in a mirror, and for a file that has any name in one.
   awaitable<Result<void>> check_writable(Ino ino);
   /// Does the same for an open file. It asks nothing that would recall another mount's write delegation.
@@ -37,12 +49,16 @@ class Ancestors {
 
  private:
   struct Known {
-    Ino parent = 0;  ///< 0: the chain ends here.
-    bool has_quota = false, is_read_only = false, has_snapshots = false, has_other_names = false;
+    Ino parent = 0;         ///< 0: the chain ends here.
+    Ino former_parent = 0;  ///< Of a removed inode.
+    bool has_quota = false, is_read_only = false, is_sealed = false, has_snapshots = false, has_other_names = false;
     Time asked{};
     std::uint64_t generation = 0;
   };
-  awaitable<Result<std::vector<Ino>>> select(Ino ino, bool Known::* wanted);
+  /// The last two fail at a sealed directory.
+  enum class Walk : std::uint8_t { plain, unless_sealed, through_removed };
+  static Known known_of(const wire::Attr& attr);
+  awaitable<Result<std::vector<Ino>>> select(Ino ino, bool Known::* wanted, Walk walk = Walk::plain);
   bool is_fresh(Time asked, std::uint64_t generation) const;
   awaitable<Result<void>> check_above(Ino ino);
   awaitable<Result<void>> check_all_names(Ino file);
