@@ -19,7 +19,7 @@ _chordfs_options() {  # The options of a subcommand.
     can-stop) echo --help --via --plain --json --zone --host --any ;;
     maintenance) echo --help --via --plain --json --zone --host --for --end --force ;;
     leave) echo --help --via --plain --force --no-wait --cancel ;;
-    csi) echo --help --via --plain ;;
+    csi) echo --help --via --plain --storage-class ;;
     forget) echo --help --via --plain ;;
     recover) echo --help --via --plain --yes ;;
     upgrade) echo --help --via --plain --check ;;
@@ -129,7 +129,7 @@ _chordfs() {
       _chordfs_paths "$current"
       ;;
     mirror:0) mapfile -t COMPREPLY < <(compgen -W 'add set status run sync pause resume verify demote promote rm release' -- "$current") ;;
-    csi:0) mapfile -t COMPREPLY < <(compgen -W secrets -- "$current") ;;
+    csi:0) mapfile -t COMPREPLY < <(compgen -W 'secrets manifests' -- "$current") ;;
     quota:0) mapfile -t COMPREPLY < <(compgen -W 'set ls rm' -- "$current") ;;
     replicas:0) mapfile -t COMPREPLY < <(compgen -W '1 3 5 7' -- "$current") ;;
     invite:0) mapfile -t COMPREPLY < <(compgen -W 'mount admin node mirror' -- "$current") ;;

@@ -72,10 +72,10 @@ def contents(name):
 def delete_all(*volumes):
     """Deletes these, which are the last. Nothing of any earlier call may then be left."""
     list(pool.map(lambda volume: first("DeleteVolume", volume_id=volume), volumes))
-    folders = {".csi-volumes", ".csi-snapshots", ".deleted"}
+    folders = {".csi-volumes", ".csi-snapshots", ".csi-rings", ".deleted"}
     assert set(os.listdir(VOLUMES)) <= {".lock", *folders}, os.listdir(VOLUMES)
     assert json.loads(chordfs("snapshot", "ls", "--json")) == {"snapshots": [], "schedules": []}
-    assert not list(VOLUMES.glob(".csi-*/*"))
+    assert not [*VOLUMES.glob(".csi-volumes/*"), *VOLUMES.glob(".csi-snapshots/*")]
     wait_until("deleted volumes are purged", lambda: not list(VOLUMES.glob(".deleted/*")))
 
 

@@ -17,7 +17,7 @@ chordfs_library(chordfs_cli_inspect
   DEPENDS chordfs_cli_frame chordfs_fsck)
 
 chordfs_library(chordfs_cli_admin
-  SOURCES access/csi_secrets.cc access/enrolment.cc
+  SOURCES access/csi_manifests.cc access/csi_secrets.cc access/enrolment.cc
     access/invite.cc access/join.cc access/keys.cc access/members.cc access/revoke.cc access/secure.cc
     admin/background.cc admin/can_stop.cc admin/coding.cc admin/disk.cc admin/forget.cc admin/leave.cc
     admin/maintenance.cc admin/recover.cc admin/replicas.cc admin/setup.cc admin/timeouts.cc admin/upgrade.cc

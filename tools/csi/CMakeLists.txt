@@ -30,11 +30,12 @@ target_link_libraries(chordfs_csi_messages PUBLIC chordfs_options protobuf::libp
   ${CHORDFS_GRPC} ${CHORDFS_GPR} ${CHORDFS_ABSL_SYNCHRONIZATION})
 
 chordfs_library(chordfs_csi_protocol
-  SOURCES protocol/capability.cc protocol/ids.cc protocol/server.cc
+  SOURCES protocol/capability.cc protocol/ids.cc protocol/promotion.cc protocol/ring_access.cc protocol/server.cc
   DEPENDS chordfs_csi_messages chordfs_cli_volumes chordfs_mount)
 
 chordfs_library(chordfs_csi_node
   SOURCES mounter/channel.cc mounter/mount_process.cc mounter/mounter.cc mounter/state_directory.cc
+    mounter/worker.cc
     node/bind_mounts.cc node/mount_store.cc node/node_service.cc
   DEPENDS chordfs_csi_protocol)
 

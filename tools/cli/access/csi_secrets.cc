@@ -1,4 +1,4 @@
-// chordfs csi secrets prepares a ring for the CSI driver.
+// chordfs csi prepares a ring for the CSI driver, and a new cluster for the ring's volumes.
 
 #include <fmt/format.h>
 
@@ -7,6 +7,7 @@
 #include <boost/json/object.hpp>
 
 #include "proto/keys/key_file.h"
+#include "tools/cli/access/csi_manifests.h"
 #include "tools/cli/access/enrolment.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/where.h"
@@ -50,23 +51,37 @@ awaitable<Result<int>> print_secrets(FileSystem& files, std::string directory) {
 
 void add_csi(Program& program) {
   struct Asked {
-    std::string action, directory;
+    std::string action, directory, storage_class;
   };
   auto asked = std::make_shared<Asked>();
   const auto sub = add(program,
                        {.name = "csi",
-                        .what = "Issues the keys of the Kubernetes driver, and prints them as Secrets",
+                        .what = "Prints Kubernetes manifests: the driver's keys, or the ring's volumes and claims",
                         .example = "chordfs csi secrets /k8s | kubectl apply -f -",
                         .json = ""},
                        [asked](Shared shared) {
                          const auto directory = path_of(asked->directory, shared);
+                         if (asked->action == "manifests")
+                           return with_client_and_files(shared, [&](RingClient& client, FileSystem& files) {
+                             return print_manifests(
+                                 client, files,
+                                 {.directory = directory,
+                                  .storage_class = asked->storage_class.empty() ? "chordfs" : asked->storage_class});
+                           });
+                         if (!asked->storage_class.empty())
+                           return wrong_usage(shared, "--storage-class is only for manifests");
                          return with_files(shared, Opens::files,
                                            [&](FileSystem& files, Undo&) { return print_secrets(files, directory); });
                        });
-  sub.option("ACTION", asked->action, "secrets: issue an admin key for the controller, and an rw key for the workers")
+  sub.option("ACTION", asked->action,
+             "secrets: issue an admin key for the controller, and an rw key for the workers. "
+             "manifests: print what binds the volumes and snapshots to their claims in a new cluster")
       .required()
-      .one_of(std::vector<std::string>{"secrets"});
-  sub.option("DIR", asked->directory, "The directory of the ring that will hold the volumes; it is created").required();
+      .one_of(std::vector<std::string>{"secrets", "manifests"});
+  sub.option("DIR", asked->directory, "The directory of the ring that holds the volumes; secrets creates it")
+      .required();
+  sub.option("--storage-class", asked->storage_class, "The StorageClass of the manifests (default: chordfs)")
+      .value_name("NAME");
 }
 
 }  // namespace chordfs::cli

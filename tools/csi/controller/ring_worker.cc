@@ -1,26 +1,20 @@
 #include "tools/csi/controller/ring_worker.h"
 
-#include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <boost/asio/executor_work_guard.hpp>
 
 #include "proto/keys/membership.h"
-#include "proto/rpc/endpoint.h"
-#include "tools/cli/frame/connection.h"
 #include "tools/csi/controller/volumes.h"
-#include "tools/csi/protocol/server.h"
+#include "tools/csi/protocol/ring_access.h"
 
 namespace chordfs::csi {
 
 namespace {
 constexpr std::size_t kCallsAtOnce = 16, kCopiesAdmitted = 128, kCopiesAtOnce = 4;
-constexpr std::uint64_t kCallCacheBytes = std::uint64_t{32} << 20;
 /// The chart gives the sidecars a minute for each call.
 constexpr auto kAnswerWithin = 25s;
-/// This outlasts a failover.
-constexpr Duration kOutageTimeout = 10s;
 /// The sidecars wait up to five minutes between attempts.
 constexpr Duration kResultKeptFor = 10min;
 constexpr Duration kPurgePauseMin = 1s, kPurgePauseMax = 5min;
@@ -94,33 +88,16 @@ awaitable<void> RingWorker::finish(std::string key, Queue queue, Work work, std:
 }
 
 awaitable<Result<std::string>> RingWorker::in_session(Work work) {
-  // An earlier attempt may have left something, so the caller must not give up on these errors.
-  if (const auto key = driver_key(); !key) co_return Error{Errc::unavailable, key.error().context};
-  cli::Connection ring(runtime_, via_);
-  auto& client = ring.client;
-  client.make_transient();
-  // A check of the locks is not enough: the process may be frozen between the check and the change.
-  client.fence_at_lapse();
-  Result<std::string> result;
-  if (const auto connected = co_await client.connect()) {
-    client.set_timeout(kOutageTimeout);
-    FileSystem files(client, kCallCacheBytes);
-    result = co_await work_in({client, files, directory_, copy_slots_}, std::move(work));
-    client.set_timeout({});
-    co_await files.stop();
-  } else {
-    result = Error{Errc::unavailable,
-                   fmt::format("cannot connect to the ring at {}: {}. See chordfs status, and the chart's value `via`",
-                               text_of(via_), connected.error().context)};
-  }
-  co_await ring.stop();
-  co_return result;
+  co_return co_await with_ring(runtime_, via_, [&](RingClient& client, FileSystem& files) {
+    return work_in({client, files, directory_, copy_slots_}, std::move(work));
+  });
 }
 
 awaitable<void> RingWorker::keep_purging() {
   for (auto pause = kPurgePauseMin;;) {
     while (!std::exchange(is_purge_due_, false)) co_await purge_wanted_.wait();
     const auto purged = co_await in_session([](VolumeDirectory& directory) -> awaitable<Result<std::string>> {
+      CO_TRY_VOID(co_await directory.record_rings());
       CO_TRY_VOID(co_await discard_abandoned_volumes(directory));
       CO_TRY_VOID(co_await purge_deleted_volumes(directory));
       co_return std::string();

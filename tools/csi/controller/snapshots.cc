@@ -8,8 +8,10 @@
 
 #include "proto/base/at_once.h"
 #include "proto/snapshots/catalog.h"
+#include "proto/snapshots/tree_view.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/volumes/volume_layout.h"
+#include "tools/csi/protocol/promotion.h"
 #include "tools/csi/protocol/server.h"
 #include "tools/tree/paths.h"
 
@@ -20,29 +22,79 @@ constexpr std::size_t kRecordsReadAtOnce = 16;
 /// A larger answer would exceed the 4 MiB that gRPC clients accept.
 constexpr int kPageEntriesMax = 10'000;
 
-v1::Snapshot describe(const VolumeDirectory& directory, const std::string& volume_path,
-                      const wire::Snapshot& snapshot) {
-  const SnapshotId id{.volume = directory.id_of(volume_path), .name = snapshot.name()};
+/// Returns the current usage, rounded up. It is never 0, which no claim can ask for.
+awaitable<Result<std::int64_t>> measure(Client& client, Ino dir) {
+  constexpr std::int64_t kUnitBytes = 1 << 20;
+  CO_TRY_VOID(co_await settle_sums(client));
+  CO_TRY(const auto used, co_await read_sum(client, dir));
+  co_return std::max<std::int64_t>((used.sum().bytes() + kUnitBytes - 1) / kUnitBytes, 1) * kUnitBytes;
+}
+
+/// A snapshot, with the path that its volume had.
+struct Located {
+  std::string volume_path;
+  wire::Snapshot snapshot;
+};
+
+awaitable<Result<v1::Snapshot>> describe(VolumeDirectory& directory, Located located) {
+  const auto& snapshot = located.snapshot;
+  const SnapshotId id{.volume = directory.id_of(located.volume_path), .name = snapshot.name()};
+  CO_TRY(const auto record, co_await directory.read_record(kSnapshotRecords, id.name));
+  const auto own = record && record->source_ino() == snapshot.dir() ? *record : Record();
   v1::Snapshot described;
   described.set_snapshot_id(directory.id_of(id.path()).text());
-  described.set_source_volume_id(id.volume.text());
+  described.set_source_volume_id(own.source_id().empty() ? id.volume.text() : own.source_id());
   *described.mutable_creation_time() = google::protobuf::util::TimeUtil::NanosecondsToTimestamp(snapshot.at());
   described.set_ready_to_use(snapshot.cut() != 0);
-  return described;
+  if (!described.ready_to_use()) co_return described;
+  CO_TRY(const auto quota, co_await quota_in(directory.client(), snapshot));
+  auto size = quota.bytes() != 0 ? quota.bytes() : own.size_bytes();
+  if (size == 0) {
+    CO_TRY(size, co_await measure(directory.client(), snapshot.dir()));
+  }
+  described.set_size_bytes(size);
+  co_return described;
 }
 
 /// Returns nothing unless the record and its snapshot both exist.
-awaitable<Result<std::optional<v1::Snapshot>>> recorded_snapshot(VolumeDirectory& directory, std::string name) {
+awaitable<Result<std::optional<Located>>> recorded_snapshot(VolumeDirectory& directory, std::string name) {
   CO_TRY(const auto record, co_await directory.read_record(kSnapshotRecords, name));
-  if (!record) co_return std::optional<v1::Snapshot>();
+  if (!record) co_return std::optional<Located>();
   CO_TRY(const auto found, co_await find_snapshot(directory.client(), record->source_ino(), std::move(name)));
-  co_return found ? std::optional(describe(directory, record->source(), *found)) : std::nullopt;
+  co_return found ? std::optional(Located{.volume_path = record->source(), .snapshot = *found}) : std::nullopt;
 }
 
-awaitable<Result<v1::Snapshot>> snapshot_by_id(VolumeDirectory& directory, std::string text) {
+awaitable<Result<Located>> snapshot_by_id(VolumeDirectory& directory, std::string text) {
   CO_TRY(const auto id, SnapshotId::parse(text));
-  CO_TRY(const auto found, co_await locate_snapshot(directory, id));
-  co_return describe(directory, id.volume.path, found);
+  CO_TRY(auto found, co_await locate_snapshot(directory, id));
+  co_return Located{.volume_path = id.volume.path, .snapshot = std::move(found)};
+}
+
+awaitable<Result<Located>> take_recorded(VolumeDirectory& directory, std::string name, Record record) {
+  const auto path = record.source();
+  CO_TRY_VOID(co_await directory.erase_record(kSnapshotRecords, name));
+  // A volume that is deleted meanwhile would be half empty in the snapshot.
+  CO_TRY_VOID(co_await directory.lock_volume(std::string(cli::base_name(path)), wire::FileLock::SHARED));
+  CO_TRY(const auto volume, co_await directory.resolve(path));
+  CO_TRY(const auto foreign, co_await find_snapshot(directory.client(), volume.ino(), name));
+  if (foreign)
+    co_return Error{Errc::exists, fmt::format("{} has a snapshot {} that the driver did not take", path, name)};
+  record.set_source_ino(volume.ino());
+  CO_TRY_VOID(co_await directory.write_record(kSnapshotRecords, name, std::move(record)));
+  auto taken = co_await ensure_snapshot(directory, volume.ino(), name);
+  if (is_final(taken.code())) CO_TRY_VOID(co_await directory.erase_record(kSnapshotRecords, name));
+  CO_TRY_VOID(taken);
+  co_return Located{.volume_path = path, .snapshot = *std::move(taken)};
+}
+
+/// A snapshot does not know its usage. That of the volume is nearest to it now, when the mounts have just flushed.
+awaitable<Result<void>> record_size(VolumeDirectory& directory, wire::Snapshot snapshot) {
+  CO_TRY(const auto quota, co_await quota_in(directory.client(), snapshot));
+  CO_TRY(auto record, co_await directory.read_record(kSnapshotRecords, snapshot.name()));
+  if (quota.bytes() != 0 || !record || record->size_bytes() != 0) co_return Result<void>();
+  CO_TRY(const auto size, co_await measure(directory.client(), snapshot.dir()));
+  record->set_size_bytes(size);
+  co_return co_await directory.replace_record(kSnapshotRecords, snapshot.name(), *std::move(record));
 }
 
 Error still_being_taken(const std::string& name) {
@@ -51,17 +103,32 @@ Error still_being_taken(const std::string& name) {
 }  // namespace
 
 awaitable<Result<wire::Snapshot>> locate_snapshot(VolumeDirectory& directory, SnapshotId id) {
-  CO_TRY_VOID(id.volume.check_ring(directory.client().ring()));
+  if (!id.volume.is_of(directory.client().ring())) {
+    CO_TRY_VOID(co_await local_path(directory.client(), directory.files(), id.volume));
+    co_return Error{Errc::not_found,
+                    fmt::format("{} was taken in ring {}, and a mirror copies no snapshots: use the volume, "
+                                "or fail back to that ring",
+                                id.path(), id.volume.ring)};
+  }
   CO_TRY(const auto record, co_await directory.read_record(kSnapshotRecords, id.name));
   Ino dir = record && record->source() == id.volume.path ? record->source_ino() : 0;
   if (dir == 0) {
-    CO_TRY(const auto volume, co_await directory.resolve(id.volume));
+    CO_TRY(const auto volume, co_await directory.resolve(id.volume.path));
     dir = volume.ino();
   }
   CO_TRY(auto found, co_await find_snapshot(directory.client(), dir, id.name));
   if (!found)
     co_return Error{Errc::not_found, fmt::format("the ring has no snapshot {}: see chordfs snapshot ls", id.path())};
   co_return *std::move(found);
+}
+
+awaitable<Result<wire::Amount>> quota_in(Client& client, wire::Snapshot snapshot) {
+  TreeView view(client, snapshot.dir(), snapshot.cut());
+  const auto top = co_await view.top();
+  if (top.code() == Errc::bad_handle)
+    co_return Error{Errc::not_found, fmt::format("snapshot {} has just been removed", snapshot.name())};
+  CO_TRY_VOID(top);
+  co_return top->quota();
 }
 
 awaitable<Result<wire::Snapshot>> ensure_snapshot(VolumeDirectory& directory, Ino dir, std::string name) {
@@ -85,32 +152,23 @@ awaitable<Result<v1::CreateSnapshotResponse>> create_snapshot(VolumeDirectory& d
   const auto& name = request.name();
   CO_TRY_VOID(cli::check_volume_name(name));
   CO_TRY(const auto source, VolumeId::parse(request.source_volume_id()));
-  CO_TRY_VOID(source.check_ring(directory.client().ring()));
+  CO_TRY(const auto path, co_await directory.locate(request.source_volume_id()));
   CO_TRY_VOID(co_await directory.lock_snapshot(name, wire::FileLock::EXCLUSIVE));
-  CO_TRY(auto snapshot, co_await recorded_snapshot(directory, name));
-  if (snapshot && snapshot->source_volume_id() != directory.id_of(source.path).text())
-    co_return Error{Errc::exists, fmt::format("snapshot {} exists, and is of {}", name, snapshot->source_volume_id())};
-  if (snapshot && !snapshot->ready_to_use()) co_return still_being_taken(name);
-  if (!snapshot) {
-    CO_TRY_VOID(co_await directory.erase_record(kSnapshotRecords, name));
-    // A volume that is deleted meanwhile would be half empty in the snapshot.
-    CO_TRY_VOID(co_await directory.lock_volume(std::string(cli::base_name(source.path)), wire::FileLock::SHARED));
-    CO_TRY(const auto volume, co_await directory.resolve(source));
-    CO_TRY(const auto foreign, co_await find_snapshot(directory.client(), volume.ino(), name));
-    if (foreign)
-      co_return Error{Errc::exists,
-                      fmt::format("{} has a snapshot {} that the driver did not take", source.path, name)};
+  CO_TRY(auto located, co_await recorded_snapshot(directory, name));
+  if (located && located->volume_path != path)
+    co_return Error{Errc::exists, fmt::format("snapshot {} exists, and is of {}", name,
+                                              directory.id_of(located->volume_path).text())};
+  if (located && located->snapshot.cut() == 0) co_return still_being_taken(name);
+  if (!located) {
     Record record;
-    record.set_source(source.path);
-    record.set_source_ino(volume.ino());
-    CO_TRY_VOID(co_await directory.write_record(kSnapshotRecords, name, std::move(record)));
-    const auto taken = co_await ensure_snapshot(directory, volume.ino(), name);
-    if (is_final(taken.code())) CO_TRY_VOID(co_await directory.erase_record(kSnapshotRecords, name));
-    CO_TRY_VOID(taken);
-    snapshot = describe(directory, source.path, *taken);
+    record.set_source(path);
+    if (!source.is_of(directory.client().ring())) record.set_source_id(source.text());
+    *record.mutable_claim() = claim_in(request.parameters());
+    CO_TRY(located, co_await take_recorded(directory, name, std::move(record)));
   }
+  CO_TRY_VOID(co_await record_size(directory, located->snapshot));
   v1::CreateSnapshotResponse response;
-  *response.mutable_snapshot() = *std::move(snapshot);
+  CO_TRY(*response.mutable_snapshot(), co_await describe(directory, *std::move(located)));
   response.mutable_snapshot()->set_source_volume_id(request.source_volume_id());
   co_return response;
 }
@@ -126,8 +184,12 @@ awaitable<Result<v1::DeleteSnapshotResponse>> delete_snapshot(VolumeDirectory& d
     CO_TRY_VOID(co_await remove_snapshot(directory.client(), *found));
   }
   CO_TRY(const auto record, co_await directory.read_record(kSnapshotRecords, id->name));
-  if (record && record->source() == id->volume.path)
+  // After a mirror's promotion the name may be that of a newer snapshot in this ring.
+  CO_TRY(const auto newer, co_await recorded_snapshot(directory, id->name));
+  if (record && record->source() == id->volume.path && !newer) {
+    CO_TRY_VOID(co_await directory.erase_record(kSnapshotRecords, cli::unfinished_name(id->name)));
     CO_TRY_VOID(co_await directory.erase_record(kSnapshotRecords, id->name));
+  }
   co_return v1::DeleteSnapshotResponse();
 }
 
@@ -135,15 +197,25 @@ awaitable<Result<v1::ListSnapshotsResponse>> list_snapshot_page(VolumeDirectory&
                                                                 v1::ListSnapshotsRequest request) {
   if (request.max_entries() < 0) co_return Error{Errc::invalid, "max_entries is negative"};
   v1::ListSnapshotsResponse response;
-  const auto source = VolumeId::parse(request.source_volume_id());
-  const auto is_wanted = [&](const v1::Snapshot& snapshot) {
-    return request.source_volume_id().empty() || (source && source->check_ring(directory.client().ring()) &&
-                                                  directory.id_of(source->path).text() == snapshot.source_volume_id());
+  std::optional<std::string> source;
+  if (!request.source_volume_id().empty()) {
+    auto path = co_await directory.locate(request.source_volume_id());
+    // An ID that names nothing here has no snapshots.
+    if (!path) co_return is_final(path.code()) ? Result<v1::ListSnapshotsResponse>(response) : path.error();
+    source = *std::move(path);
+  }
+  const auto describe_wanted = [&](Located located) -> awaitable<Result<std::optional<v1::Snapshot>>> {
+    if (source && *source != located.volume_path) co_return std::optional<v1::Snapshot>();
+    auto described = co_await describe(directory, std::move(located));
+    if (described.code() != Errc::not_found) CO_TRY_VOID(described);
+    co_return described ? std::optional(*std::move(described)) : std::nullopt;
   };
   if (!request.snapshot_id().empty()) {
     const auto found = co_await snapshot_by_id(directory, request.snapshot_id());
-    if (found.code() != Errc::not_found) CO_TRY_VOID(found);
-    if (found && is_wanted(*found)) *response.add_entries()->mutable_snapshot() = *found;
+    if (found.code() == Errc::not_found) co_return response;
+    CO_TRY_VOID(found);
+    CO_TRY(const auto described, co_await describe_wanted(*found));
+    if (described) *response.add_entries()->mutable_snapshot() = *described;
     co_return response;
   }
 
@@ -161,11 +233,13 @@ awaitable<Result<v1::ListSnapshotsResponse>> list_snapshot_page(VolumeDirectory&
     std::vector<std::optional<v1::Snapshot>> found(page.size());
     CO_TRY_VOID(co_await at_once(directory.client().runtime(), page.size(), page.size(),
                                  [&](std::size_t i) -> awaitable<Result<void>> {
-                                   CO_TRY(found[i], co_await recorded_snapshot(directory, page[i].name));
+                                   CO_TRY(const auto located, co_await recorded_snapshot(directory, page[i].name));
+                                   if (!located) co_return Result<void>();
+                                   CO_TRY(found[i], co_await describe_wanted(*located));
                                    co_return Result<void>();
                                  }));
     for (std::size_t i = 0; i < page.size(); cookie = page[i++].cookie) {
-      if (!found[i] || !is_wanted(*found[i])) continue;
+      if (!found[i]) continue;
       if (response.entries_size() == most) {
         response.set_next_token(std::to_string(cookie));
         co_return response;

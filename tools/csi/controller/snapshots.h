@@ -15,8 +15,10 @@ awaitable<Result<v1::DeleteSnapshotResponse>> delete_snapshot(VolumeDirectory& d
 awaitable<Result<v1::ListSnapshotsResponse>> list_snapshot_page(VolumeDirectory& directory,
                                                                 v1::ListSnapshotsRequest request);
 
-/// Finds also a snapshot of a deleted volume, and one that `chordfs snapshot` has taken. Errors: not_found.
+/// Finds also a snapshot of a deleted volume, and one that `chordfs snapshot` has taken. Errors: wrong_ring, not_found.
 awaitable<Result<wire::Snapshot>> locate_snapshot(VolumeDirectory& directory, SnapshotId id);
+/// Returns the quota that the snapshot's volume had. Errors: not_found.
+awaitable<Result<wire::Amount>> quota_in(Client& client, wire::Snapshot snapshot);
 /// Takes the snapshot unless it exists. Errors: too_big at the ring's limit.
 awaitable<Result<wire::Snapshot>> ensure_snapshot(VolumeDirectory& directory, Ino dir, std::string name);
 /// Succeeds if there is no such snapshot.

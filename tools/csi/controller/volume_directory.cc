@@ -4,12 +4,26 @@
 #include <google/protobuf/util/json_util.h>
 
 #include "tools/cli/volumes/volume_layout.h"
+#include "tools/csi/protocol/promotion.h"
 #include "tools/tree/paths.h"
 
 namespace chordfs::csi {
 
+Claim claim_in(const google::protobuf::Map<std::string, std::string>& parameters) {
+  Claim claim;
+  for (const auto& [key, value] : parameters) {
+    if (key == "csi.storage.k8s.io/pvc/name" || key == "csi.storage.k8s.io/volumesnapshot/name")
+      claim.set_name(value);
+    else if (key == "csi.storage.k8s.io/pvc/namespace" || key == "csi.storage.k8s.io/volumesnapshot/namespace")
+      claim.set_namespace_name(value);
+    else if (key == "csi.storage.k8s.io/pv/name" || key == "csi.storage.k8s.io/volumesnapshotcontent/name")
+      claim.set_bound_to(value);
+  }
+  return claim;
+}
+
 awaitable<Result<void>> VolumeDirectory::open() {
-  const auto found = co_await resolve(id_of(path_));
+  const auto found = co_await resolve(path_);
   // This must not read as a missing volume, whose deletion succeeds.
   if (found.code() == Errc::not_found)
     co_return Error{
@@ -20,15 +34,34 @@ awaitable<Result<void>> VolumeDirectory::open() {
   co_return Result<void>();
 }
 
-awaitable<Result<wire::Attr>> VolumeDirectory::resolve(VolumeId id) {
-  CO_TRY_VOID(id.check_ring(client_.ring()));
+awaitable<Result<std::string>> VolumeDirectory::locate(std::string volume_id) {
+  CO_TRY(auto id, VolumeId::parse(volume_id));
+  co_return co_await local_path(client_, files_, std::move(id));
+}
+
+awaitable<Result<void>> VolumeDirectory::record_rings() {
+  CO_TRY(auto places, co_await former_places(client_, path_));
+  places.push_back({.ring = client_.ring().hex(), .path = path_});
+  for (const auto& place : places) {
+    CO_TRY(const auto known, co_await read_record(cli::kRingRecords, place.ring));
+    if (known) continue;
+    Record record;
+    record.set_source(place.path);
+    const auto written = co_await write_record(cli::kRingRecords, place.ring, std::move(record));
+    // Another controller may have been faster.
+    if (written.code() != Errc::exists) CO_TRY_VOID(written);
+  }
+  co_return Result<void>();
+}
+
+awaitable<Result<wire::Attr>> VolumeDirectory::resolve(std::string path) {
   auto found = co_await files_.get_attributes(kRootIno);
-  for (auto& name : cli::split_path(id.path)) {
+  for (auto& name : cli::split_path(path)) {
     if (found) found = co_await files_.lookup(found->ino(), std::move(name));
     if (found && found->type() != wire::FILE_DIRECTORY)
-      co_return Error{Errc::not_directory, id.path + " is no directory, or leads through a symbolic link"};
+      co_return Error{Errc::not_directory, path + " is no directory, or leads through a symbolic link"};
   }
-  co_return found ? found : cli::about(id.path, found.error());
+  co_return found ? found : cli::about(path, found.error());
 }
 
 awaitable<Result<wire::Attr>> VolumeDirectory::find_or_make(std::string name, NewObject object) {
@@ -77,13 +110,11 @@ awaitable<Result<std::optional<Record>>> VolumeDirectory::read_record(std::strin
   CO_TRY(const auto link, co_await cli::look_at(files_, {records, name}));
   if (!link) co_return std::optional<Record>();
   CO_TRY(const auto text, co_await files_.read_link(link->ino()));
-  Record record;
-  google::protobuf::util::JsonParseOptions options;
-  options.ignore_unknown_fields = true;
-  if (!google::protobuf::util::JsonStringToMessage(text, &record, options).ok())
+  auto record = parse_record(text);
+  if (!record)
     co_return Error{Errc::corrupt,
                     fmt::format("{}/{}/{} is not a record of the driver: remove it", path_, folder_name, name)};
-  co_return std::optional(std::move(record));
+  co_return record;
 }
 
 awaitable<Result<void>> VolumeDirectory::write_record(std::string folder_name, std::string name, Record record) {
@@ -93,6 +124,14 @@ awaitable<Result<void>> VolumeDirectory::write_record(std::string folder_name, s
   std::ignore = google::protobuf::util::MessageToJsonString(record, &link.target);
   CO_TRY_VOID(co_await files_.make(records, std::move(name), std::move(link), {}));
   co_return Result<void>();
+}
+
+awaitable<Result<void>> VolumeDirectory::replace_record(std::string folder_name, std::string name, Record record) {
+  const auto unfinished = cli::unfinished_name(name);
+  CO_TRY_VOID(co_await erase_record(folder_name, unfinished));
+  CO_TRY_VOID(co_await write_record(folder_name, unfinished, std::move(record)));
+  CO_TRY(const auto records, co_await folder(std::move(folder_name)));
+  co_return co_await files_.rename(records, unfinished, records, std::move(name), Rename::plain);
 }
 
 awaitable<Result<void>> VolumeDirectory::erase_record(std::string folder_name, std::string name) {

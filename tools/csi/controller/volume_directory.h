@@ -6,14 +6,18 @@
 #include <string>
 
 #include "fuse/fs/filesystem.h"
+#include "tools/cli/access/csi_layout.h"
 #include "tools/csi/protocol/ids.h"
 #include "tools/csi/protocol/state.pb.h"
 
 namespace chordfs::csi {
 
-inline constexpr const char* kVolumeRecords = ".csi-volumes";
-inline constexpr const char* kSnapshotRecords = ".csi-snapshots";
-inline constexpr const char* kDeletedVolumes = ".deleted";
+using cli::kDeletedVolumes;
+using cli::kSnapshotRecords;
+using cli::kVolumeRecords;
+
+/// Takes the names from the parameters that the sidecars add with --extra-create-metadata.
+Claim claim_in(const google::protobuf::Map<std::string, std::string>& parameters);
 
 class VolumeDirectory {
  public:
@@ -27,8 +31,12 @@ class VolumeDirectory {
   const std::string& path() const { return path_; }
   VolumeId id_of(std::string path) const { return {.ring = client_.ring().brief(), .path = std::move(path)}; }
 
-  /// Follows no symbolic link. Errors: wrong_ring, not_found, not_directory.
-  awaitable<Result<wire::Attr>> resolve(VolumeId id);
+  /// Returns the volume's path in this ring. Errors: those of VolumeId::parse(), and wrong_ring.
+  awaitable<Result<std::string>> locate(std::string volume_id);
+  /// Follows no symbolic link. Errors: not_found, not_directory.
+  awaitable<Result<wire::Attr>> resolve(std::string path);
+  /// Records this ring and those that the directory was mirrored from, so that their IDs stay valid in every copy.
+  awaitable<Result<void>> record_rings();
   /// Returns a private sub-directory, and creates it if it is missing.
   awaitable<Result<Ino>> folder(std::string name);
 
@@ -41,6 +49,7 @@ class VolumeDirectory {
 
   awaitable<Result<std::optional<Record>>> read_record(std::string folder_name, std::string name);
   awaitable<Result<void>> write_record(std::string folder_name, std::string name, Record record);
+  awaitable<Result<void>> replace_record(std::string folder_name, std::string name, Record record);
   awaitable<Result<void>> erase_record(std::string folder_name, std::string name);
 
  private:

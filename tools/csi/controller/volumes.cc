@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 
+#include "fuse/fs/core/ancestors.h"
 #include "proto/base/at_once.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/snapshots/ring_time.h"
@@ -45,9 +46,52 @@ std::string clone_snapshot_name(const std::string& volume) {
   return ".clone-" + volume;
 }
 
+Claim claim_of(const v1::CreateVolumeRequest& request) {
+  using Mode = v1::VolumeCapability::AccessMode;
+  auto claim = claim_in(request.parameters());
+  const auto add = [&](const char* mode) {
+    if (std::ranges::count(claim.access_modes(), mode) == 0) claim.add_access_modes(mode);
+  };
+  for (const auto& capability : request.volume_capabilities()) {
+    const auto mode = capability.access_mode().mode();
+    const bool has_one_writer = mode == Mode::MULTI_NODE_SINGLE_WRITER;
+    if (mode == Mode::MULTI_NODE_MULTI_WRITER)
+      add("ReadWriteMany");
+    else if (!is_reader_only(capability))
+      add("ReadWriteOnce");
+    if (is_reader_only(capability) || has_one_writer) add("ReadOnlyMany");
+  }
+  // Every capability has the options of the class.
+  *claim.mutable_mount_options() = request.volume_capabilities(0).mount().mount_flags();
+  return claim;
+}
+
+/// Returns the folder of the deleted volumes. Pods that still have one mounted cannot write there.
+awaitable<Result<Ino>> sealed_folder(VolumeDirectory& directory) {
+  auto& files = directory.files();
+  CO_TRY(const auto deleted, co_await directory.folder(kDeletedVolumes));
+  CO_TRY(const auto attr, co_await files.get_attributes(deleted));
+  if (fs::is_sealed(attr)) co_return deleted;
+  const auto supported = co_await require_feature(directory.client(), feature::kMirrors);
+  if (supported.code() == Errc::not_supported) co_return deleted;
+  CO_TRY_VOID(supported);
+  wire::SetQuota limit;
+  limit.set_dir(deleted);
+  if (attr.read_only()) {
+    // Somebody has changed the mode, so the folder counts as a mirror, whose mode cannot be changed back.
+    limit.set_read_only(false);
+    CO_TRY_VOID(co_await files.set_limit(limit));
+    co_await directory.client().runtime().sleep(fs::kAncestorsKnownFor);
+  }
+  CO_TRY_VOID(co_await files.set_attributes(deleted, {.mode = fs::kSealedMode}));
+  limit.set_read_only(true);
+  CO_TRY_VOID(co_await files.set_limit(limit));
+  co_return deleted;
+}
+
 /// Succeeds if there is no such directory.
 awaitable<Result<void>> move_to_deleted(VolumeDirectory& directory, std::string name) {
-  const auto found = co_await directory.resolve(directory.id_of(cli::joined(directory.path(), name)));
+  const auto found = co_await directory.resolve(cli::joined(directory.path(), name));
   if (!found) co_return found.code() == Errc::not_found ? Result<void>() : found.error();
   // A schedule would replace the snapshots by empty ones.
   CO_TRY(auto schedules, co_await list_schedules(directory.client(), found->ino()));
@@ -55,9 +99,9 @@ awaitable<Result<void>> move_to_deleted(VolumeDirectory& directory, std::string 
     schedule.clear_every_seconds();
     CO_TRY_VOID(co_await set_schedule(directory.client(), schedule));
   }
-  CO_TRY(const auto deleted, co_await directory.folder(kDeletedVolumes));
-  co_return co_await directory.files().rename(directory.ino(), name, deleted,
-                                              fmt::format("{}.{:x}", name, found->ino()), Rename::no_replace);
+  CO_TRY(const auto deleted, co_await sealed_folder(directory));
+  co_return co_await directory.files().rename(directory.ino(), name, deleted, cli::deleted_name(name, found->ino()),
+                                              Rename::no_replace);
 }
 
 /// Removes all that belongs to a volume, except its own directory.
@@ -82,8 +126,10 @@ class VolumeCreation {
   awaitable<Result<v1::CreateVolumeResponse>> run() {
     CO_TRY_VOID(read_request());
     CO_TRY_VOID(co_await directory_.lock_volume(name_, wire::FileLock::EXCLUSIVE));
-    CO_TRY(const auto earlier, co_await directory_.read_record(kVolumeRecords, name_));
+    CO_TRY(auto earlier, co_await directory_.read_record(kVolumeRecords, name_));
     if (earlier) {
+      // The claim is no part of the volume, and records of version 0.4 have none.
+      *earlier->mutable_claim() = record_.claim();
       record_.set_source_ino(earlier->source_ino());
       record_.set_snapshot_id(earlier->snapshot_id());
     }
@@ -107,6 +153,9 @@ class VolumeCreation {
     auto& volume = *response.mutable_volume();
     volume.set_volume_id(id_.text());
     volume.set_capacity_bytes(size_);
+    if (const auto& all = request_.volume_capabilities();
+        std::ranges::any_of(all, is_reader_only) && !std::ranges::all_of(all, is_reader_only))
+      (*volume.mutable_volume_context())[cli::kWritableAttribute] = "true";
     if (cloned_ || restored_) *volume.mutable_content_source() = request_.volume_content_source();
     co_return response;
   }
@@ -122,6 +171,7 @@ class VolumeCreation {
       return {Errc::invalid, "remove the parameter 'size': a volume gets the size of its claim"};
     TRY(options_, cli::parse_volume_options(parameters));
     record_.mutable_parameters()->insert(parameters.begin(), parameters.end());
+    *record_.mutable_claim() = claim_of(request_);
     if (const auto& source = request_.volume_content_source(); source.has_snapshot()) {
       TRY(restored_, SnapshotId::parse(source.snapshot().snapshot_id()));
       record_.set_source(restored_->path());
@@ -154,14 +204,15 @@ class VolumeCreation {
 
   awaitable<Result<wire::Snapshot>> begin_clone(bool is_repeat) {
     const auto snapshot_name = clone_snapshot_name(name_);
-    const std::string source_name(cli::base_name(cloned_->path));
+    CO_TRY(const auto path, co_await directory_.locate(request_.volume_content_source().volume().volume_id()));
+    const std::string source_name(cli::base_name(path));
     if (source_name != name_) CO_TRY_VOID(co_await directory_.lock_volume(source_name, wire::FileLock::SHARED));
     std::optional<wire::Snapshot> earlier;
     if (is_repeat) {
       CO_TRY(earlier, co_await find_snapshot(directory_.client(), record_.source_ino(), snapshot_name));
     }
     if (!earlier) {
-      CO_TRY(const auto source, co_await directory_.resolve(*cloned_));
+      CO_TRY(const auto source, co_await directory_.resolve(path));
       record_.set_source_ino(source.ino());
       CO_TRY_VOID(co_await start_anew());
     }
@@ -181,12 +232,21 @@ class VolumeCreation {
     const auto unfinished = cli::unfinished_name(name_);
     CO_TRY(const auto ino, co_await directory_.folder(unfinished));
     const auto files = static_cast<std::int64_t>(std::min<std::uint64_t>(options_.files, cli::kQuotaMax));
-    CO_TRY_VOID(co_await cli::enforce_quota(directory_.client(), ino, wire::amount_of(size_, files)));
+    const auto quota = wire::amount_of(size_, files);
+    auto while_copying = quota;
+    if (source) {
+      // A volume can be above its quota, and its copy must still be possible at the same size.
+      CO_TRY(const auto had, co_await quota_in(directory_.client(), *source));
+      if (had.bytes() != 0 && size_ >= had.bytes()) while_copying.clear_bytes();
+      if (had.files() != 0 && files >= had.files()) while_copying.clear_files();
+    }
+    CO_TRY_VOID(co_await cli::enforce_quota(directory_.client(), ino, while_copying));
     // This also refreshes the cached attributes, from which a copy learns of the quota.
     const SetAttributes owner{
         .mode = options_.mode.value_or(cli::kVolumeModeDefault), .uid = options_.uid, .gid = options_.gid};
     CO_TRY_VOID(co_await files_.set_attributes(ino, owner));
     if (source) CO_TRY_VOID(co_await copy(*source, ino));
+    if (while_copying != quota) CO_TRY_VOID(co_await cli::enforce_quota(directory_.client(), ino, quota));
     CO_TRY_VOID(co_await files_.sync_all());
     CO_TRY_VOID(co_await directory_.confirm_locks());
     co_return co_await files_.rename(directory_.ino(), unfinished, directory_.ino(), name_, Rename::no_replace);
@@ -247,24 +307,26 @@ awaitable<Result<v1::CreateVolumeResponse>> create_volume(VolumeDirectory& direc
 }
 
 awaitable<Result<v1::DeleteVolumeResponse>> delete_volume(VolumeDirectory& directory, v1::DeleteVolumeRequest request) {
-  const auto id = VolumeId::parse(request.volume_id());
-  if (id.code() == Errc::not_found) co_return v1::DeleteVolumeResponse();
-  CO_TRY_VOID(id);
-  const std::string name(cli::base_name(id->path));
+  const auto path = co_await directory.locate(request.volume_id());
+  if (path.code() == Errc::not_found) co_return v1::DeleteVolumeResponse();
+  CO_TRY_VOID(path);
+  const std::string name(cli::base_name(*path));
   CO_TRY_VOID(co_await directory.lock_volume(name, wire::FileLock::EXCLUSIVE));
-  const auto found = co_await directory.resolve(*id);
+  const auto found = co_await directory.resolve(*path);
   if (found.code() != Errc::not_found) CO_TRY_VOID(found);
   std::optional<Record> record;
-  if (cli::check_volume_name(name) && id->path == cli::joined(directory.path(), name)) {
+  if (cli::check_volume_name(name) && *path == cli::joined(directory.path(), name)) {
     CO_TRY(record, co_await directory.read_record(kVolumeRecords, name));
   }
   if (record) {
     CO_TRY_VOID(co_await move_to_deleted(directory, name));
     CO_TRY_VOID(co_await discard_state(directory, name));
+    // Afterwards every mount knows of the move.
+    co_await directory.client().runtime().sleep(fs::kAncestorsKnownFor);
   } else if (found) {
     co_return Error{Errc::not_permitted, fmt::format("{} stays, because the driver deletes only what it has created in "
                                                      "{}: use the reclaim policy Retain, or chordfs rm -r",
-                                                     id->path, directory.path())};
+                                                     *path, directory.path())};
   }
   co_return v1::DeleteVolumeResponse();
 }
@@ -273,12 +335,12 @@ awaitable<Result<v1::ControllerExpandVolumeResponse>> expand_volume(VolumeDirect
                                                                     v1::ControllerExpandVolumeRequest request) {
   CO_TRY(const auto size, size_in(request.capacity_range()));
   if (size == 0) co_return Error{Errc::invalid, "the request has no size"};
-  CO_TRY(const auto id, VolumeId::parse(request.volume_id()));
-  CO_TRY_VOID(co_await directory.lock_volume(std::string(cli::base_name(id.path)), wire::FileLock::EXCLUSIVE));
-  CO_TRY(const auto volume, co_await directory.resolve(id));
+  CO_TRY(const auto path, co_await directory.locate(request.volume_id()));
+  CO_TRY_VOID(co_await directory.lock_volume(std::string(cli::base_name(path)), wire::FileLock::EXCLUSIVE));
+  CO_TRY(const auto volume, co_await directory.resolve(path));
   const auto& quota = volume.quota();
   if (const auto most = request.capacity_range().limit_bytes(); most != 0 && quota.bytes() > most)
-    co_return Error{Errc::out_of_range, fmt::format("{} has {} bytes, and cannot shrink", id.path, quota.bytes())};
+    co_return Error{Errc::out_of_range, fmt::format("{} has {} bytes, and cannot shrink", path, quota.bytes())};
   // A volume without a quota is large enough.
   if (quota.bytes() != 0 && quota.bytes() < size)
     CO_TRY_VOID(co_await cli::enforce_quota(directory.client(), volume.ino(), wire::amount_of(size, quota.files())));
@@ -291,8 +353,8 @@ awaitable<Result<v1::ValidateVolumeCapabilitiesResponse>> validate_volume(
     VolumeDirectory& directory, v1::ValidateVolumeCapabilitiesRequest request) {
   const auto supported = check_capabilities(request.volume_capabilities());
   if (request.volume_capabilities().empty()) co_return supported.error();
-  CO_TRY(auto id, VolumeId::parse(request.volume_id()));
-  CO_TRY_VOID(co_await directory.resolve(std::move(id)));
+  CO_TRY(auto path, co_await directory.locate(request.volume_id()));
+  CO_TRY_VOID(co_await directory.resolve(std::move(path)));
   v1::ValidateVolumeCapabilitiesResponse response;
   if (supported)
     *response.mutable_confirmed()->mutable_volume_capabilities() = request.volume_capabilities();
@@ -318,7 +380,14 @@ awaitable<Result<void>> discard_abandoned_volumes(VolumeDirectory& directory) {
 }
 
 awaitable<Result<void>> purge_deleted_volumes(VolumeDirectory& directory) {
-  CO_TRY(const auto deleted, co_await directory.folder(kDeletedVolumes));
+  CO_TRY(const auto deleted, co_await sealed_folder(directory));
+  CO_TRY(const auto ring_records, co_await directory.folder(cli::kRingRecords));
+  CO_TRY(const auto rings, co_await cli::read_entries(directory.files(), ring_records));
+  // The inode number in a name shows that the driver has put it here. A mirror's copy has other inode numbers.
+  const auto is_deleted_volume = [&](const DirectoryEntry& entry) {
+    const auto ino = cli::ino_in_deleted_name(entry.name);
+    return ino && (*ino == entry.ino || rings.size() > 1);
+  };
   Result<void> result;
   for (std::uint64_t cookie = 0;;) {
     CO_TRY(const auto page, co_await directory.files().read_directory(deleted, cookie, cli::kEntriesPerAsk, false));
@@ -326,9 +395,7 @@ awaitable<Result<void>> purge_deleted_volumes(VolumeDirectory& directory) {
     cookie = page.back().cookie;
     CO_TRY_VOID(co_await at_once(directory.client().runtime(), page.size(), kVolumesPurgedAtOnce,
                                  [&](std::size_t i) -> awaitable<Result<void>> {
-                                   // The inode number in the name shows that the driver has put it here.
-                                   if (!page[i].name.ends_with(fmt::format(".{:x}", page[i].ino)))
-                                     co_return Result<void>();
+                                   if (!is_deleted_volume(page[i])) co_return Result<void>();
                                    // One volume with an immutable file must not hold up the others.
                                    if (auto purged = co_await purge(directory, deleted, page[i]); !purged)
                                      result = std::move(purged);

@@ -8,7 +8,7 @@ namespace chordfs::csi {
 
 /// With a source this lasts as long as the copy. A repeat skips the files that were copied.
 awaitable<Result<v1::CreateVolumeResponse>> create_volume(VolumeDirectory& directory, v1::CreateVolumeRequest request);
-/// Only moves the volume into kDeletedVolumes.
+/// Only moves the volume into kDeletedVolumes. Once this has returned, mounts refuse to write there.
 awaitable<Result<v1::DeleteVolumeResponse>> delete_volume(VolumeDirectory& directory, v1::DeleteVolumeRequest request);
 awaitable<Result<v1::ControllerExpandVolumeResponse>> expand_volume(VolumeDirectory& directory,
                                                                     v1::ControllerExpandVolumeRequest request);

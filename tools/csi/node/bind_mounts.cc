@@ -15,6 +15,7 @@
 
 #include "fuse/mount/restart/replace.h"
 #include "fuse/mount/startup/mount_point.h"
+#include "tools/cli/access/csi_layout.h"
 #include "tools/cli/frame/local_file.h"
 #include "tools/cli/volumes/child_call.h"
 #include "tools/csi/mounter/mount_process.h"
@@ -68,12 +69,26 @@ int make_own_view_read_only(const MountEntry& source) {
                                                                                                              : 0;
 }
 
-int bind_directory(const MountEntry& source, const std::string& path, const std::string& target) {
+/// Returns a descriptor, or -1 with errno.
+long open_directory(const MountEntry& source, const std::string& path) {
   const int top = ::open(source.point.c_str(), O_PATH | O_DIRECTORY);
-  if (top < 0) return errno;
+  if (top < 0) return -1;
   // Pods can make links, and must not get a directory of the host or another volume by one.
   open_how how{.flags = O_PATH | O_DIRECTORY, .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
-  const auto directory = ::syscall(SYS_openat2, top, ("." + path).c_str(), &how, sizeof how);
+  return ::syscall(SYS_openat2, top, ("." + path).c_str(), &how, sizeof how);
+}
+
+/// The controller moves a deleted volume aside, and a bind mount follows it there.
+bool is_deleted(const MountEntry& source, const std::filesystem::path& path, ino_t ino) {
+  const auto folder = path.parent_path();
+  const auto moved = folder.filename() == cli::kDeletedVolumes
+                         ? path
+                         : folder / cli::kDeletedVolumes / cli::deleted_name(path.filename(), ino);
+  return open_directory(source, moved) >= 0;
+}
+
+int bind_directory(const MountEntry& source, const std::string& path, const std::string& target) {
+  const auto directory = open_directory(source, path);
   if (directory < 0) return errno;
   return ::mount(fmt::format("/proc/self/fd/{}", directory).c_str(), target.c_str(), nullptr, MS_BIND, nullptr) != 0
              ? errno
@@ -85,6 +100,11 @@ std::optional<MountEntry> mount_on(const std::string& target) {
   const std::filesystem::path path(normal_directory(target));
   std::error_code missing;
   return mount::mounted_at(std::filesystem::canonical(path.parent_path(), missing) / path.filename());
+}
+
+std::string directory_of(const MountEntry& bound) {
+  // The kernel adds "//deleted" to the name of a directory whose dentry it has dropped.
+  return bound.root.substr(0, bound.root.find("//"));
 }
 
 bool has_bind_mounts(const std::string& mount_point) {
@@ -131,11 +151,20 @@ Result<void> flush(const std::string& directory) {
 }
 
 Result<struct statvfs> volume_usage(const std::string& target) {
-  return on_mount<struct statvfs>("the volume", [&](struct statvfs& usage) {
+  const auto bound = mount_on(target);
+  const auto table = read_mount_table();
+  const auto source = std::ranges::find_if(
+      table, [&](const MountEntry& one) { return bound && one.device == bound->device && one.root == "/"; });
+  auto found = on_mount<struct statvfs>("the volume", [&](struct statvfs& usage) {
     struct stat status{};
     if (::stat(target.c_str(), &status) != 0 || ::statvfs(target.c_str(), &usage) != 0) return errno;
-    return status.st_nlink == 0 ? ENOENT : 0;
+    const bool is_gone =
+        status.st_nlink == 0 || (source != table.end() && is_deleted(*source, directory_of(*bound), status.st_ino));
+    return is_gone ? ENOENT : 0;
   });
+  if (found.code() != Errc::not_found) return found;
+  return {Errc::not_found,
+          "the volume was deleted, and does not exist in the ring any more: delete the pods that use it"};
 }
 
 Result<void> upgrade_mount(const std::string& mount_point, const std::string& program) {

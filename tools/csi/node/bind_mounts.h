@@ -14,6 +14,8 @@ namespace chordfs::csi {
 
 /// Returns what is mounted on this path, without asking that filesystem.
 std::optional<MountEntry> mount_on(const std::string& target);
+/// Returns the path in the ring that the kernel last knew for a bind mount's directory.
+std::string directory_of(const MountEntry& bound);
 bool has_bind_mounts(const std::string& mount_point);
 
 /// Shows the directory `path` of the ring at `target`. The path must have no symbolic link.
@@ -23,6 +25,7 @@ Result<void> bind_volume(const std::string& mount_point, const std::string& path
 Result<void> unbind_volume(const std::string& target);
 
 Result<void> flush(const std::string& directory);
+/// Errors: not_found for a volume that was deleted.
 Result<struct statvfs> volume_usage(const std::string& target);
 /// Does what chordfs-mount --replace does, unless the mount runs this program already.
 Result<void> upgrade_mount(const std::string& mount_point, const std::string& program);

@@ -13,13 +13,18 @@
 #include "proto/base/at_end.h"
 #include "proto/base/text/printable.h"
 #include "proto/keys/key_file.h"
+#include "proto/rpc/endpoint.h"
+#include "proto/rpc/os/asio_runtime.h"
 #include "proto/wire/posix/names.h"
+#include "tools/cli/access/csi_layout.h"
 #include "tools/csi/node/bind_mounts.h"
 #include "tools/csi/node/mount_store.h"
 #include "tools/csi/protocol/capability.h"
 #include "tools/csi/protocol/csi.grpc.pb.h"
 #include "tools/csi/protocol/ids.h"
+#include "tools/csi/protocol/promotion.h"
 #include "tools/csi/protocol/registration.grpc.pb.h"
+#include "tools/csi/protocol/ring_access.h"
 #include "tools/csi/protocol/server.h"
 
 namespace chordfs::csi {
@@ -63,6 +68,23 @@ void add_usage(v1::NodeGetVolumeStatsResponse& response, const struct statvfs& s
   add(v1::VolumeUsage::BYTES, space.f_frsize, space.f_blocks, space.f_bfree, space.f_bavail);
   // Without a limit of files the mount reports one free inode for each free block, which would set off inode alerts.
   if (space.f_ffree != space.f_bavail) add(v1::VolumeUsage::INODES, 1, space.f_files, space.f_ffree, space.f_favail);
+}
+
+bool is_read_only(const v1::NodePublishVolumeRequest& request) {
+  const auto& context = request.volume_context();
+  const auto writable = context.find(cli::kWritableAttribute);
+  return request.readonly() ||
+         (is_reader_only(request.volume_capability()) && (writable == context.end() || writable->second != "true"));
+}
+
+/// Only the ring knows whether it has a promoted mirror of another ring's volume.
+Result<std::string> ask_for_path(const std::string& via, const VolumeId& id) {
+  TRY(auto peers, parse_endpoints(via));
+  asio::io_context io(1);
+  AsioRuntime runtime(io);
+  return run_to_end(io, with_ring(runtime, std::move(peers), [&](RingClient& client, FileSystem& files) {
+                      return local_path(client, files, id);
+                    }));
 }
 
 class NodeService final : public v1::Node::Service {
@@ -136,13 +158,11 @@ class NodeService final : public v1::Node::Service {
     TRY(const auto id, VolumeId::parse(request.volume_id()));
     TRY(const auto key, driver_key());
     const auto& ring = key->says.ring;
-    TRY_VOID(id.check_ring(ring));
-    const bool read_only = request.readonly() || wanted.read_only;
+    TRY(const auto path, id.is_of(ring) ? Result<std::string>(id.path) : ask_for_path(options_.via, id));
+    const bool read_only = is_read_only(request) || wanted.read_only;
     const auto& target = request.target_path();
     if (const auto there = mount_on(target)) {
-      // The kernel adds "//deleted" to the name of a directory whose dentry it has dropped.
-      if (there->type != kMountType || there->root.substr(0, there->root.find("//")) != id.path ||
-          there->flags.starts_with("ro") != read_only)
+      if (there->type != kMountType || directory_of(*there) != path || there->flags.starts_with("ro") != read_only)
         return {Errc::exists, "another volume, or this one with other access, is already mounted at " + target};
       const auto answered = volume_usage(target);
       if (answered.code() != Errc::bad_handle) return answered ? Result<void>() : answered.error();
@@ -152,7 +172,7 @@ class NodeService final : public v1::Node::Service {
     const auto name = fmt::format("{}-{:016x}", ring.brief(), name_hash(to_pem(*key) + wanted.options));
     TRY(const auto point,
         mounts_.acquire(name, *key, {"--via", options_.via, "--ring", ring.hex(), "-o", wanted.options}));
-    return bind_volume(*point, id.path, target, read_only);
+    return bind_volume(*point, path, target, read_only);
   }
 
   const NodeOptions options_;
@@ -165,7 +185,7 @@ class NodeService final : public v1::Node::Service {
 Result<void> run_node(const NodeOptions& options, const StateDirectory& directory) {
   if (const auto installed = directory.install_mount_program(); !installed)
     spdlog::warn("mounts keep their version, because this one cannot be installed: {}", installed.error().context);
-  static MountStore mounts(directory);
+  static MountStore mounts(directory, options.zone);
   static NodeService node(options, mounts);
   static RegistrationService registration(options.socket);
   std::vector sockets{options.socket};

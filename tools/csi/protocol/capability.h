@@ -11,11 +11,12 @@ namespace chordfs::csi {
 namespace v1 = ::csi::v1;
 
 struct MountRequest {
-  std::string options;  ///< For chordfs-mount -o.
-  bool read_only = false;
+  std::string options;     ///< For chordfs-mount -o.
+  bool read_only = false;  ///< The options ask for it.
 };
 
 /// Errors: invalid.
 Result<MountRequest> parse_capability(const v1::VolumeCapability& capability);
+bool is_reader_only(const v1::VolumeCapability& capability);
 
 }  // namespace chordfs::csi

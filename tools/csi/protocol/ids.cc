@@ -34,12 +34,6 @@ Result<VolumeId> VolumeId::parse(std::string_view text) {
   return id;
 }
 
-Result<void> VolumeId::check_ring(const Uuid& identity) const {
-  if (identity.hex().starts_with(ring)) return {};
-  return {Errc::wrong_ring,
-          fmt::format("{} is in ring {}, but the driver has a key of ring {}", path, ring, identity.brief())};
-}
-
 Result<SnapshotId> SnapshotId::parse(std::string_view text) {
   TRY(auto id, VolumeId::parse(text));
   const auto names = cli::split_path(id.path);

@@ -15,8 +15,7 @@ struct VolumeId {
 
   /// Errors: invalid; not_found for a word without a slash, which names nothing in any ring.
   static Result<VolumeId> parse(std::string_view text);
-  /// Errors: wrong_ring.
-  Result<void> check_ring(const Uuid& identity) const;
+  bool is_of(const Uuid& identity) const { return identity.hex().starts_with(ring); }
   std::string text() const { return ring + ":" + path; }
 };
 

@@ -8,10 +8,11 @@
 
 #include "proto/base/result.h"
 #include "proto/keys/keyring.h"
+#include "tools/cli/access/csi_layout.h"
 
 namespace chordfs::csi {
 
-inline constexpr const char* kDriverName = "csi.chordfs";
+inline constexpr const char* kDriverName = cli::kCsiDriverName;
 
 /// Serves these services and Identity on each of the Unix sockets. Returns at SIGTERM or SIGINT, which must be blocked
 /// in all threads. Calls are served until the process ends.
