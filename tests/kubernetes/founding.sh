@@ -11,7 +11,7 @@ printf secret >$account/token
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=api -addext subjectAltName=IP:127.0.0.1 \
   -keyout $account/server.key -out $account/ca.crt 2>/dev/null
 export KUBERNETES_SERVICE_HOST=127.0.0.1 KUBERNETES_SERVICE_PORT=443
-workers=w1,w2=127.0.0.2,w3
+workers=w1,w2=127.0.0.2,w3 nodes=127.0.0.1,127.0.0.2,127.0.0.3
 
 start_api_server() {
   python3 "$root/tests/kubernetes/api_server.py" $account 2>"$work/log/api" &
@@ -22,11 +22,11 @@ declare -A pod=()
 start_pod() {
   local disk=$work/disk$1 own=127.0.0.$1
   local run=(env CHORDFS_TEST="$work" PATH="$bin" CHORDFS_KEYS="$disk/keys" CHORDFS_JOIN_WAIT=30s TMPDIR="$work/tmp$1" chordfs-csi)
-  mkdir -p "$disk" "$work/tmp$1"
+  mkdir -p "$disk" "$work/tmp$1" "$work/notes$1"
   new_log "node-$1"
   node_log[$1]=$log
-  "${run[@]}" storage --worker "w$1" --workers $workers --via 127.0.0.1,127.0.0.2,127.0.0.3 --host-address "$own" --disk "$disk" \
-    -- 6000 --listen "$own" --arcs 4 >>"$log" 2>&1 &
+  "${run[@]}" storage --worker "w$1" --workers $workers --via $nodes --host-address "$own" --disk "$disk" \
+    --notes "$work/notes$1" -- 6000 --listen "$own" --arcs 4 >>"$log" 2>&1 &
   pod[$1]=$!
   "${run[@]}" secrets --via "$own" --directory /k8s >>"$log" 2>&1 &
   pod[$1]+=" $!"
@@ -40,7 +40,10 @@ stop_pod() {
 }
 logs() { wait_until "pod $1 logs: $2" 120 grep -q "$2" "${node_log[$1]}"; }
 in_pod() { CHORDFS_KEYS=$work/disk$1/keys chordfs "${@:2}" --via "127.0.0.$1"; }
-is_ready() { in_pod "$1" can-stop --any >/dev/null 2>&1; }
+probes() { CHORDFS_KEYS=$work/disk$1/keys "$bin/chordfs-csi" probe-storage --via "127.0.0.$1"; }
+can_spare_one() { in_pod "$1" can-stop --any >/dev/null 2>&1; }
+has_keys() { "$bin/chordfs-csi" probe-secrets 2>/dev/null; }
+is_ready() { can_spare_one "$1" && probes "$1" && has_keys; }
 ring_in() { field "''.join(j['data']).removesuffix('.pem')" <"$account/chordfs-$1.json"; }
 has_one_ring() {
   local number secret
@@ -48,10 +51,7 @@ has_one_ring() {
     wait_until "pod $number is ready" 120 is_ready $number
     is "the file through pod $number" "$(in_pod $number cat /kept)" kept
   done
-  for secret in storage controller node; do
-    wait_until "the Secret $secret has a key" 120 grep -qs '\.pem' $account/chordfs-$secret.json
-    is "the ring of the Secret $secret" "$(ring_in $secret)" "$ring"
-  done
+  for secret in storage controller node; do is "the ring of the Secret $secret" "$(ring_in $secret)" "$ring"; done
 }
 
 start_pod 1
@@ -60,6 +60,7 @@ start_api_server
 start_pod 2
 for number in 1 2; do logs $number 'waiting for the pods of w3,'; done
 is "data directories before the third pod" "$(find "$work"/disk* -name data)" ''
+fails_saying 'chordfs-storage has no key' "$bin/chordfs-csi" probe-secrets
 start_pod 3
 wait_until "the ring can spare a node" 120 is_ready 1
 echo kept | in_pod 1 put - /kept
@@ -71,6 +72,8 @@ step "the last of three empty disks founds the ring"
 
 stop_pod 3
 fails_saying 'cannot stop.*127.0.0.3' in_pod 1 can-stop --any
+must_fail "the probe of a node that is down" probes 3
+wait_until "a healthy pod is ready beside one that is down" 120 probes 1
 rm -r "$work/disk3"
 start_pod 3
 has_one_ring
@@ -88,14 +91,14 @@ kill "$api_server"
 wait "$api_server" || true
 stop_pod 2
 start_pod 2
-has_one_ring
+wait_until "the node is back" 120 can_spare_one 2
 is "the zone without the API server" "$(in_pod 1 status --json | field "j['nodes'][1]['zone']")" zone-w2
 start_api_server
 step "a member needs no API server"
 
 stop_pod 2
 mv "$work/disk2/keys/$ring.pem" "$work/disk2/keys/$(tr 0-9a-f 1-9a-f0 <<<"$ring").pem"
-wait_until "the API server answers" 60 bash -c ': </dev/tcp/127.0.0.1/443' 2>/dev/null
+wait_until "the API server answers" 60 has_keys
 start_pod 2
 logs 2 "but the cluster's keys are of ring $ring"
 stop_pod 2
@@ -104,13 +107,41 @@ start_pod 2
 has_one_ring
 step "a disk of another ring is refused"
 
+stop_pod 2
+mv "$work/disk2" "$work/real2"
+mount --bind --mkdir "$work/real2" "$work/disk2"
+start_pod 2
+has_one_ring
+stop_pod 2
+umount "$work/disk2"
+start_pod 2
+logs 2 'mount its disk'
+stop_pod 2
+mount --bind "$work/real2" "$work/disk2"
+start_pod 2
+has_one_ring
+step "a disk that is not mounted is not replaced by the system's"
+
 in_pod 1 verify >/dev/null
 in_pod 1 leave 127.0.0.3:6000 --force >/dev/null
 stop_pod 3
 start_pod 3
 logs 3 'has left its ring'
 step "a node that has left stays out"
+
 for number in 1 2 3; do stop_pod $number; done
+rm -r "$work"/{disk,notes}1 $account/*.json
+workers=w1 nodes=127.0.0.1
+start_pod 1
+wait_until "the Secrets have keys of the new ring" 120 has_keys
+echo alone | in_pod 1 put - /file
+stop_pod 1
+start_pod 1
+logs 1 serving
+is "the file of a single worker" "$(in_pod 1 cat /file)" alone
+step "one worker starts afresh, and restarts"
+stop_pod 1
+umount "$work/disk2"
 kill "$api_server"
 no_verify "the ring was verified through a pod"
 finish

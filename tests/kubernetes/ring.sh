@@ -21,6 +21,7 @@ uninstall_chart() {
 }
 in_storage() { kubectl exec "chordfs-storage-$1" -- chordfs "${@:2}"; }
 ring_of() { in_storage "$1" status --json | field "j['ring']"; }
+zones() { in_storage 0 status --json | field "' '.join(sorted(node['zone'] for node in j['nodes']))"; }
 are_ready() {  # are_ready COUNT
   sleep 1
   [ "$(kubectl get pod -l app.kubernetes.io/component=storage -o json | field "sum(
@@ -49,6 +50,7 @@ storage/directory|storage.directory=srv
 belongs to the system|storage.directory=/
 overlap|storage.moreDirectories={/srv/chordfs/more}
 has a wrong value|storage.options={--arcs=100}
+has a wrong value|storage.options={--memory=128M}
 one of these names|storage.options={--new-ring}
 wrokers|storage.wrokers=host2
 Prometheus operator|monitoring.enabled=true
@@ -67,7 +69,7 @@ for number in 2 3; do has_no_node $number; done
 kubectl uncordon host4 >/dev/null
 wait_for_ring
 ring=$(ring_of 0)
-is "the zones" "$(in_storage 1 status --json | field "' '.join(sorted(node['zone'] for node in j['nodes']))")" "zone2 zone3 zone4"
+is "the zones" "$(zones)" "zone2 zone3 zone4"
 step "three pods found one ring, once all have seen their disks"
 
 wait_until "the controller has its key" 300 quietly controller ListSnapshots '{}'
@@ -95,7 +97,7 @@ evict() {
 }
 kubectl drain host3 --ignore-daemonsets --delete-emptydir-data >/dev/null
 fails_saying 'disruption budget' evict 0
-wait_until "no pod is ready while the ring can spare none" 300 are_ready 0
+wait_until "the two healthy pods are ready" 300 are_ready 2
 fails_saying 'cannot spare one' upgrade_chart --set "image=$driver_image-next"
 kubectl uncordon host3 >/dev/null
 writer_goes_on "one worker drained, and no second one"
@@ -123,9 +125,9 @@ END
 done
 import_next_image
 wait_for_ring
+fails_saying 'host4 still serves' upgrade_chart --set 'storage.workers={host2,host3}'
 fails_saying 'must stay /srv/chordfs' upgrade_chart --set storage.directory=/srv/other
-fails_saying 'host2 must stay at position 1' upgrade_chart --set 'storage.workers={host3,host2,host4}'
-fails_saying 'one worker at a time' upgrade_chart --set 'storage.workers={host2}'
+fails_saying 'host2 must stay at position 0' upgrade_chart --set 'storage.workers={host3,host2,host4}'
 upgrade_chart --set "image=$driver_image-next,monitoring.enabled=true"
 is_rolled_out() {
   local running
@@ -134,6 +136,7 @@ is_rolled_out() {
   quietly kubectl rollout status statefulset/chordfs-storage --timeout 1s
 }
 wait_until "the storage pods are upgraded" 900 is_rolled_out
+in_storage 0 upgrade >/dev/null
 writer_goes_on "chart upgraded"
 is "the alerts" "$(kubectl get prometheusrule chordfs -o json | field "len(j['spec']['groups'][0]['rules'])")" \
   "$(grep -c 'alert:' "$chart/files/alerts.yml")"
@@ -141,21 +144,37 @@ port=$(kubectl get servicemonitor chordfs -o 'jsonpath={.spec.endpoints[0].port}
 kubectl get --raw "/api/v1/namespaces/default/services/chordfs-storage:$port/proxy/metrics" | contains '^chordfs_build_info' ||
   fail "the ServiceMonitor's port has no metrics"
 
+upgrade_chart --set image=localhost/missing:1
+wait_until "the rollout stops at its first pod" 300 are_ready 2
+helm rollback chordfs >/dev/null
+kubectl delete pod chordfs-storage-2 >/dev/null
+writer_goes_on "an upgrade to a missing image undone"
+
 upgrade_chart --set 'storage.workers={host2,host3,host4,host1}'
 writer_goes_on "a worker added" 4
 in_storage 0 leave 10.9.3.2:6000 >/dev/null
 wait_for_log 1 'has left its ring'
 wait_for_ring
+fails_saying 'one worker at a time' upgrade_chart --set 'storage.workers={host2}'
 upgrade_chart --set 'storage.workers={host2,host1,host4}'
 kubectl delete pvc/data-chordfs-storage-1 pod/chordfs-storage-1 >/dev/null
 writer_goes_on "a worker removed from the middle"
-is "the nodes" "$(in_storage 0 status --json | field "' '.join(sorted(node['zone'] for node in j['nodes']))")" "zone1 zone2 zone4"
+is "the nodes" "$(zones)" "zone1 zone2 zone4"
+
+kill -s KILL "${workers[4]}"
+unset 'workers[4]'
+lose_disk 3
+kubectl delete node host4 >/dev/null
+wait_until "the dead worker's pod is no longer ready" 300 are_ready 2
+upgrade_chart --set 'storage.workers={host2,host1,host3}'
+kubectl delete pvc/data-chordfs-storage-2 pod/chordfs-storage-2 --ignore-not-found >/dev/null
+writer_goes_on "a dead worker replaced"
 
 in_pod writer ': >/data/stop'
 wait_for_phase writer Succeeded
 lines=$(kubectl logs writer)
 kubectl delete pod writer >/dev/null
-values+=(--set 'storage.workers={host2,host1,host4}')
+values+=(--set 'storage.workers={host2,host1,host3}')
 uninstall_chart
 install_chart
 wait_for_ring
@@ -165,16 +184,23 @@ step "the files outlast the release"
 uninstall_chart
 kubectl delete secret chordfs-storage chordfs-controller chordfs-node >/dev/null
 lose_disk 2
-kubectl cordon host1 host4 >/dev/null
+kubectl cordon host1 host3 >/dev/null
 install_chart
-wait_for_log 0 'waiting for the pods of host1, host4,'
+wait_for_log 0 'waiting for the pods of host1, host3,'
 has_no_node 2
-kubectl uncordon host1 host4 >/dev/null
+kubectl uncordon host1 host3 >/dev/null
 wait_for_ring
 read_files "without the Secrets and the first disk"
 step "a first pod with an empty disk founds no second ring, even without the Secrets"
 
 in_storage 0 verify
 no_verify "the ring was verified in its pod"
+uninstall_chart
+kubectl delete secret chordfs-storage >/dev/null
+on_each_worker on_worker rm -r /srv/chordfs /var/lib/chordfs-storage-notes
+install_chart
+wait_for_ring
+[ "$(ring_of 0)" != "$ring" ] || fail "the old ring is back"
+step "a new ring starts afresh"
 uninstall_chart
 finish_cluster

@@ -49,7 +49,7 @@ chordfs_library(chordfs_csi_api_server
   DEPENDS chordfs_cli_frame)
 
 chordfs_library(chordfs_csi_cluster
-  SOURCES cluster/key_secret.cc cluster/probe.cc cluster/storage.cc cluster/zone.cc
+  SOURCES cluster/key_secret.cc cluster/local_ring.cc cluster/probe.cc cluster/secrets.cc cluster/storage.cc cluster/zone.cc
   DEPENDS chordfs_cli_admin chordfs_csi_api_server chordfs_csi_messages)
 
 chordfs_program(chordfs-csi

@@ -12,7 +12,9 @@
 #include "proto/base/process/mount_table.h"
 #include "proto/base/process/private_process.h"
 #include "proto/rpc/endpoint.h"
+#include "tools/csi/cluster/local_ring.h"
 #include "tools/csi/cluster/probe.h"
+#include "tools/csi/cluster/secrets.h"
 #include "tools/csi/cluster/storage.h"
 #include "tools/csi/cluster/zone.h"
 #include "tools/csi/controller/controller_service.h"
@@ -39,6 +41,9 @@ void describe_storage(Arguments role, StorageOptions& options) {
       .required()
       .value_name("ADDRESS");
   role.option("--disk", options.disk, "The directory for the node's data and keys").required().value_name("PATH");
+  role.option("--notes", options.notes, "A directory on the system's disk, for what was served from the other")
+      .required()
+      .value_name("PATH");
   role.option("ARGUMENT", options.node_arguments, "After --: the port and options for chordfs-node").required();
 }
 
@@ -53,11 +58,13 @@ void describe_roles(CommandLine& command_line, Settings& settings) {
   const auto storage = add_role("storage", "Founds or joins the chart's ring, and runs its node");
   const auto secrets = add_role("secrets", "Fills the chart's Secrets with keys of its ring");
   const auto probe = add_role("probe", "Exits with 0 if a controller or node answers");
+  const auto ready = add_role("probe-storage", "Exits with 0 if this node answers, and keeps no other from stopping");
+  add_role("probe-secrets", "Exits with 0 if the chart's Secrets have their keys");
   for (const auto role : {controller, node, probe})
     role.option("--socket", settings.node.socket, "The Unix socket at which CSI is served")
         .required()
         .value_name("PATH");
-  for (const auto role : {controller, node, storage, secrets}) {
+  for (const auto role : {controller, node, storage, secrets, ready}) {
     role.option("--via", settings.node.via, "Nodes of the ring")
         .required()
         .value_name("PEER[,PEER...]")
@@ -99,6 +106,8 @@ void exit_at_termination() {
 
 Result<void> run_role(Settings settings) {
   if (settings.role == "probe") return probe_driver(settings.node.socket);
+  if (settings.role == "probe-storage") return check_ready(settings.node.via);
+  if (settings.role == "probe-secrets") return check_secrets();
   if (settings.role == "storage" || settings.role == "secrets") {
     exit_at_termination();
     settings.storage.via = settings.node.via;
@@ -114,6 +123,7 @@ Result<void> run_role(Settings settings) {
   }
   TRY(static const auto directory, StateDirectory::open(settings.state, settings.role));
   block_termination();
+  if (settings.asks_for_zone) settings.node.zone = zone_of_worker(settings.node.node_id, settings.state);
   return settings.role == "node" ? run_node(settings.node, directory) : run_mounter(directory);
 }
 

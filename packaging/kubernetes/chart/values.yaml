@@ -9,8 +9,8 @@ storage:
   port: 6000
   # Options of chordfs-node, such as --memory=4G or --arcs=1024.
   options: []
-  # An upgrade that would restart these pods fails while one of them is not ready.
-  skipUpgradeCheck: false
+  # An upgrade that may stop the ring fails, unless this is its revision. The message names the number.
+  forceRevision: 0
   tolerations: []
   resources: {requests: {cpu: 250m, memory: 1Gi}}
 # Nodes of a ring outside the cluster, as HOST or HOST:PORT.

@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
@@ -50,7 +51,8 @@ awaitable<Result<int>> answer_for_any(RingClient& client, bool as_json) {
     if (const auto advised = advice_on(health, {node}); !advised.may())
       co_return report({node}, advised, advice_text(health, {node}, advised), as_json);
   // A node that is in no arc may stop even if it reaches no other.
-  if (health.nodes.empty() || health.can_lose() < 1)
+  if (health.nodes.empty() ||
+      std::ranges::any_of(health.arcs, [](const ArcHealth& arc) { return arc.tolerance() < 1; }))
     co_return Error{Errc::unavailable, "the ring can lose no node now: see chordfs status"};
   co_return report(health.nodes, {}, "any one node can stop: every arc keeps its majority", as_json);
 }

@@ -1,6 +1,6 @@
 {{- /* After --reuse-values from version 0.4 the newer sections are missing, hence the parentheses around them. */}}
 
-{{- /* Gives a list of {name, address, hostname}. `helm template` sees no Node, and then the name stands for all three. */}}
+{{- /* Gives a list of {name, typed, address, hostname}. `helm template` sees no Node, and then the name has to do. */}}
 {{- define "chordfs.storageWorkers" -}}
 {{- $entries := (.Values.storage).workers }}
 {{- if kindIs "string" $entries }}{{ $entries = regexSplit "[ ,]+" $entries -1 | compact }}{{ end }}
@@ -14,6 +14,10 @@
   {{- if not (and (regexMatch "^[a-z0-9][a-z0-9.-]*$" $name) (regexMatch "^[A-Za-z0-9.:-]*$" $address)) }}
     {{- fail (printf "storage.workers: %q is not NAME or NAME=ADDRESS" (toString .)) }}
   {{- end }}
+  {{- if has $address (list "0.0.0.0" "::" "127.0.0.1" "::1" "localhost") }}
+    {{- fail (printf "storage.workers: other workers cannot reach %s at %s" $name $address) }}
+  {{- end }}
+  {{- $isTyped := ne $address "" }}
   {{- $node := lookup "v1" "Node" "" $name }}
   {{- if and $hasCluster (not $node) }}
     {{- fail (printf "storage.workers: the cluster has no worker %s: see kubectl get nodes" $name) }}
@@ -31,7 +35,7 @@
     {{- $_ := set $seen . true }}
   {{- end }}
   {{- $hostname := dig "metadata" "labels" "kubernetes.io/hostname" $name $node }}
-  {{- $workers = append $workers (dict "name" $name "address" $address "hostname" $hostname) }}
+  {{- $workers = append $workers (dict "name" $name "typed" (ternary $address "" $isTyped) "address" $address "hostname" $hostname) }}
 {{- end }}
 {{- toJson $workers }}
 {{- end }}

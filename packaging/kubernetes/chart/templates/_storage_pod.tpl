@@ -1,3 +1,5 @@
+{{- define "chordfs.notes" }}/var/lib/chordfs-storage-notes{{ end }}
+
 {{- /* A change of this template restarts the ring's nodes in turn. So the list of workers is in a ConfigMap. */}}
 {{- define "chordfs.storagePod" -}}
 {{- $storage := .Values.storage }}
@@ -21,12 +23,13 @@ spec:
       command: [chordfs-csi, storage, --worker=$(NODE_NAME), --workers=$(WORKERS), --via=$(VIA), --host-address=$(HOST_IP)]
       args:
         - {{ print "--disk=" $directory | quote }}
+        - --notes={{ include "chordfs.notes" . }}
         - --
         - {{ quote $port }}
         {{- range $storage.moreDirectories }}
         - {{ print "--data=" (clean .) | quote }}
         {{- end }}
-        {{- if .Values.monitoring.enabled }}
+        {{- if (.Values.monitoring).enabled }}
         - --web=$(HOST_IP):{{ int .Values.monitoring.port }}
         {{- end }}
         {{- if not (regexMatch "(^| )--maintenance-on-stop" (join " " $storage.options)) }}
@@ -43,22 +46,26 @@ spec:
       envFrom: [{configMapRef: {name: chordfs-storage}}]
       ports:
         - {name: ring, containerPort: {{ $port }}}
-        {{- if .Values.monitoring.enabled }}
+        {{- if (.Values.monitoring).enabled }}
         - {name: metrics, containerPort: {{ int .Values.monitoring.port }}}
         {{- end }}
-      # There is no liveness probe: a slow node must not be killed, and the ring routes around one that hangs.
-      readinessProbe:
+      # A slow node must not be killed, so this probe never gives up, and there is no liveness probe.
+      startupProbe:
         {{- /* A ring of one or two nodes can never spare one. */}}
         exec: {command: {{ lt (include "chordfs.storageWorkers" . | fromJsonArray | len) 3 | ternary "[chordfs, status]" "[chordfs, can-stop, --any]" }}}
+        periodSeconds: 5
+        timeoutSeconds: 60
+        failureThreshold: 100000000
+      readinessProbe:
+        exec: {command: [chordfs-csi, probe-storage, --via, "127.0.0.1:{{ $port }}"]}
         periodSeconds: 10
         timeoutSeconds: 60
-        failureThreshold: 1
       terminationMessagePolicy: FallbackToLogsOnError
       securityContext: {{ include "chordfs.confined" . }}
       resources: {{ toJson $storage.resources }}
       volumeMounts:
         - {name: data, mountPath: {{ quote $directory }}}
-        - {name: notes, mountPath: /var/lib/chordfs-notes}
+        - {name: notes, mountPath: {{ include "chordfs.notes" . }}}
         - {name: tmp, mountPath: /tmp}
         {{- range $number, $path := $storage.moreDirectories }}
         - {name: disk-{{ $number }}, mountPath: {{ clean $path | quote }}}
@@ -67,12 +74,13 @@ spec:
       {{- include "chordfs.image" . | nindent 6 }}
       command: [chordfs-csi, secrets, --via, "127.0.0.1:{{ $port }}", --directory, {{ quote .Values.directory }}]
       env: [{name: CHORDFS_KEYS, value: {{ print $directory "/keys" | quote }}}]
+      startupProbe: {exec: {command: [chordfs-csi, probe-secrets]}, periodSeconds: 5, timeoutSeconds: 60, failureThreshold: 100000000}
       terminationMessagePolicy: FallbackToLogsOnError
       securityContext: {{ include "chordfs.confined" . }}
       resources: {requests: {cpu: 1m, memory: 16Mi}}
       volumeMounts: [{name: data, mountPath: {{ quote $directory }}, readOnly: true}]
   volumes:
-    - {name: notes, hostPath: {path: /var/lib/chordfs-notes, type: DirectoryOrCreate}}
+    - {name: notes, hostPath: {path: {{ include "chordfs.notes" . }}, type: DirectoryOrCreate}}
     - {name: tmp, emptyDir: {medium: Memory}}
     {{- range $number, $path := $storage.moreDirectories }}
     - {name: disk-{{ $number }}, hostPath: {path: {{ clean $path | quote }}, type: DirectoryOrCreate}}

@@ -6,7 +6,7 @@
 {{- $pod := include "chordfs.storagePod" . }}
 {{- include "chordfs.checkStorage" (dict "root" . "pod" $pod "workers" $workers) }}
 {{- $entries := list }}
-{{- range $workers }}{{ $entries = append $entries (list .name .address | compact | join "=") }}{{ end }}
+{{- range $workers }}{{ $entries = append $entries (list .name .typed | compact | join "=") }}{{ end }}
 {{- range list "storage" "controller" "node" }}
 ---
 # The storage pods fill it. It outlasts the release, so that a pod with an empty disk finds its ring.
@@ -23,8 +23,11 @@ data:
   VIA: {{ include "chordfs.via" . }}
 {{- range $number, $worker := $workers }}
 {{- $name := printf "chordfs-storage-%d-%s" $number (print $.Release.Namespace "/" $worker.hostname $directory | sha256sum | trunc 8) }}
-{{- if dig "metadata" "deletionTimestamp" "" (lookup "v1" "PersistentVolume" "" $name) }}
+{{- $installed := lookup "v1" "PersistentVolume" "" $name }}
+{{- if dig "metadata" "deletionTimestamp" "" $installed }}
   {{- fail (printf "the PersistentVolume %s is being deleted: wait until its pod and claim are gone, or delete them" $name) }}
+{{- else if eq (dig "status" "phase" "" $installed) "Released" }}
+  {{- fail (printf "the claim of storage pod %d was deleted: run `kubectl delete pv %s`, which leaves the files, and then this again" $number $name) }}
 {{- end }}
 ---
 # It ties a pod to its worker. Deleting it leaves the files.
@@ -52,7 +55,7 @@ spec:
   selector: {{ $labels }}
   ports:
     - {name: ring, port: {{ int .Values.storage.port }}}
-    {{- if .Values.monitoring.enabled }}
+    {{- if (.Values.monitoring).enabled }}
     - {name: metrics, port: {{ int .Values.monitoring.port }}}
     {{- end }}
 ---

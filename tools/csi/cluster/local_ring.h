@@ -1,0 +1,17 @@
+#pragma once
+// These functions ask the chart's ring with this user's key, and block until it answers. Errors: unavailable.
+
+#include <string>
+
+#include "proto/keys/keyring.h"
+
+namespace chordfs::csi {
+
+/// Returns a new key of the role `node`.
+Result<MemberKey> enrol_node(const std::string& via, const std::string& name);
+
+/// Fails if the first node of `via` does not answer, or if another node cannot stop because of it. That it is needed
+/// itself does not count: Kubernetes 1.37 replaces all unready pods of a StatefulSet at once.
+Result<void> check_ready(const std::string& via);
+
+}  // namespace chordfs::csi
