@@ -41,12 +41,12 @@ spec:
             - --csi-address=/csi/csi.sock
             - --timeout=60s
             - --leader-election
-            {{- if eq $name "provisioner" }}
-            # The ring then records each claim's name and namespace.
-            - --extra-create-metadata
-            {{- else if eq $name "resizer" }}
+            {{- if eq $name "resizer" }}
             # Volumes grow while they are in use, so the resizer need not watch pods.
             - --handle-volume-inuse-error=false
+            {{- else }}
+            # The ring then records each claim's name and namespace.
+            - --extra-create-metadata
             {{- end }}
           securityContext: {{ include "chordfs.confined" $ }}
           volumeMounts: [{name: socket, mountPath: /csi}]
