@@ -94,6 +94,10 @@ void FileSystem::use_disk_cache(fs::DiskCache& cache) {
   impl_->core.blocks.use_disk_cache(cache);
 }
 
+void FileSystem::work_for_csi() {
+  impl_->core.ancestors.honour_seals();
+}
+
 void FileSystem::work_for_mirror() {
   impl_->core.ancestors.ignore_limits();
   impl_->core.session.make_final();

@@ -51,6 +51,8 @@ class FileSystem {
   /// This is for the worker of a mirror. It ignores quotas and read-only directories, bypasses the trash, and changes
   /// nothing once its session has expired.
   void work_for_mirror();
+  /// Writes and new files in deleted volumes fail from now on (core/ancestors.h).
+  void work_for_csi();
   /// Opens the session. Call once, first.
   awaitable<Result<void>> start(std::string name);
   /// Instead of start(), with the memos of a process that has died: its handles, locks and all that it had not sent are

@@ -113,6 +113,7 @@ awaitable<Problem> run_filesystem(Server server, Client& client, const Options& 
                                           kept.control().ring.bytes()),
                            options.cache_bytes / kCachePerQueuedByte, !kept.resumes()));
   if (options.write_back.value_or(false)) files.own_directories();
+  if (has_parent()) files.work_for_csi();
   Problem problem;
   Unanswered unanswered;
   if (kept.resumes())

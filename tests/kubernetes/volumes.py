@@ -227,12 +227,22 @@ def ids_follow_promoted_mirrors_only():
     assert listed() == listed(source_volume_id=volume) == [taken]
     assert read_in_pod(create("copy", volume_content_source={"volume": {"volume_id": volume}}).volume_id, "table") == "more rows"
     wait_until("the primary's deleted volume is purged", lambda: "pinned" not in chordfs("ls", "/k8s/.deleted"))
+    chordfs("mkdir", "/k8s/.deleted/orders.db")
+    controller("DeleteVolume", volume_id=create("later").volume_id)
+    wait_until("a later volume is purged", lambda: "later" not in chordfs("ls", "/k8s/.deleted"))
+    assert "orders.db" in chordfs("ls", "/k8s/.deleted")
 
     # Ring c stands for a primary that was built anew, and has this copy from b.
     point_driver_at("c")
     chordfs("mv", "/k8s", "/former")
     add_mirror("b", "c", "/k8s")
     chordfs("mirror", "promote", "/k8s", "--force")
+    is_refused("except for one of /elsewhere/db, /k8s/db")
+    *older, held = json.loads(chordfs("snapshot", "ls", "/elsewhere", "--json"))["snapshots"]
+    chordfs("mirror", "release", "/elsewhere", held["name"])
+    for one in older:
+        chordfs("snapshot", "rm", "/elsewhere", one["name"])
+    chordfs("rm", "-r", "/elsewhere")
     assert read_in_pod(volume, "table") == "more rows"
     controller("DeleteVolume", volume_id=volume)
     assert "db" not in chordfs("ls", "/k8s").split()

@@ -31,7 +31,7 @@ target_link_libraries(chordfs_csi_messages PUBLIC chordfs_options protobuf::libp
 
 chordfs_library(chordfs_csi_protocol
   SOURCES protocol/capability.cc protocol/ids.cc protocol/promotion.cc protocol/ring_access.cc protocol/server.cc
-  DEPENDS chordfs_csi_messages chordfs_cli_volumes chordfs_mount)
+  DEPENDS chordfs_csi_messages chordfs_cli_volumes chordfs_mirror chordfs_mount)
 
 chordfs_library(chordfs_csi_node
   SOURCES mounter/channel.cc mounter/mount_process.cc mounter/mounter.cc mounter/state_directory.cc

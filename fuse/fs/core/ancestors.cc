@@ -9,8 +9,8 @@ Ancestors::Known Ancestors::known_of(const wire::Attr& attr) {
   if (attr.nlink() == 0) return {.former_parent = attr.parent()};
   return {.parent = attr.ino() != kRootIno ? attr.parent() : 0,
           .has_quota = attr.has_quota(),
-          .is_read_only = attr.read_only() && !is_sealed(attr),
-          .is_sealed = is_sealed(attr),
+          .is_read_only = attr.read_only(),
+          .is_sealed = attr.type() == wire::FILE_DIRECTORY && attr.mode() == kSealedMode,
           .has_snapshots = attr.has_snapshots(),
           .has_other_names = attr.type() != wire::FILE_DIRECTORY && attr.nlink() > 1};
 }
@@ -56,11 +56,11 @@ awaitable<Result<std::vector<Ino>>> Ancestors::with_quota(Ino dir) {
 }
 
 awaitable<Result<std::vector<Ino>>> Ancestors::to_charge(Ino dir) {
-  return select(has_limits_ ? dir : 0, &Known::has_quota, Walk::unless_sealed);
+  return select(has_limits_ ? dir : 0, &Known::has_quota, honours_seals_ ? Walk::unless_sealed : Walk::plain);
 }
 
 awaitable<Result<void>> Ancestors::check_removed_from(Ino dir) {
-  const auto walked = co_await select(has_limits_ ? dir : 0, &Known::is_sealed, Walk::through_removed);
+  const auto walked = co_await select(honours_seals_ ? dir : 0, &Known::is_sealed, Walk::through_removed);
   // The file does not depend on these directories, so their other errors do not count.
   co_return walked.code() == Errc::read_only ? walked.error() : Result<void>();
 }

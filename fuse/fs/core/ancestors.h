@@ -12,13 +12,10 @@
 namespace chordfs::fs {
 
 inline constexpr Duration kAncestorsKnownFor = 1s;
-/// A read-only directory with this mode is no mirror, but sealed: nothing below it can be written or created, while
-/// names can still be removed and moved. Mounts notice this only in a ring with quotas, where they walk up anyway.
-inline constexpr std::uint32_t kSealedMode = 01500;
-
-inline bool is_sealed(const wire::Attr& dir) {
-  return dir.read_only() && dir.mode() == kSealedMode;
-}
+/// This mode seals a directory for the mounts of the CSI driver: nothing below it can be written or created, while
+/// names can still be removed and moved. They notice it only in a ring with quotas, where they walk up anyway. Linux
+/// gives the set-user-ID bit of a directory no meaning.
+inline constexpr std::uint32_t kSealedMode = 05500;
 
 class Ancestors {
  public:
@@ -27,6 +24,7 @@ class Ancestors {
 
   /// From now on neither quotas nor read-only directories apply.
   void ignore_limits() { has_limits_ = false; }
+  void honour_seals() { honours_seals_ = true; }
   bool may_be_read_only() const { return has_limits_ && client_.has_mirrors(); }
   /// This mount has moved the inode.
   void moved(Ino ino) { known_.erase(ino); }
@@ -75,7 +73,7 @@ class Ancestors {
   Lru<Ino, Known> known_;
   Lru<Ino, Parents> parents_;
   std::uint64_t generation_ = 0;
-  bool has_limits_ = true;
+  bool has_limits_ = true, honours_seals_ = false;
 };
 
 }  // namespace chordfs::fs

@@ -48,11 +48,8 @@ awaitable<Result<v1::Snapshot>> describe(VolumeDirectory& directory, Located loc
   described.set_ready_to_use(snapshot.cut() != 0);
   if (!described.ready_to_use()) co_return described;
   CO_TRY(const auto quota, co_await quota_in(directory.client(), snapshot));
-  auto size = quota.bytes() != 0 ? quota.bytes() : own.size_bytes();
-  if (size == 0) {
-    CO_TRY(size, co_await measure(directory.client(), snapshot.dir()));
-  }
-  described.set_size_bytes(size);
+  // Without a quota or a record the size is unknown, which is 0.
+  described.set_size_bytes(quota.bytes() != 0 ? quota.bytes() : own.size_bytes());
   co_return described;
 }
 

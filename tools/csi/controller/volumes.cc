@@ -16,6 +16,7 @@
 #include "tools/cli/output/text.h"
 #include "tools/cli/volumes/volume_layout.h"
 #include "tools/csi/controller/snapshots.h"
+#include "tools/csi/protocol/promotion.h"
 #include "tools/csi/protocol/server.h"
 #include "tools/tree/paths.h"
 #include "tools/tree/roll_back.h"
@@ -71,22 +72,26 @@ awaitable<Result<Ino>> sealed_folder(VolumeDirectory& directory) {
   auto& files = directory.files();
   CO_TRY(const auto deleted, co_await directory.folder(kDeletedVolumes));
   CO_TRY(const auto attr, co_await files.get_attributes(deleted));
-  if (fs::is_sealed(attr)) co_return deleted;
-  const auto supported = co_await require_feature(directory.client(), feature::kMirrors);
-  if (supported.code() == Errc::not_supported) co_return deleted;
-  CO_TRY_VOID(supported);
-  wire::SetQuota limit;
-  limit.set_dir(deleted);
-  if (attr.read_only()) {
-    // Somebody has changed the mode, so the folder counts as a mirror, whose mode cannot be changed back.
-    limit.set_read_only(false);
-    CO_TRY_VOID(co_await files.set_limit(limit));
-    co_await directory.client().runtime().sleep(fs::kAncestorsKnownFor);
-  }
-  CO_TRY_VOID(co_await files.set_attributes(deleted, {.mode = fs::kSealedMode}));
-  limit.set_read_only(true);
-  CO_TRY_VOID(co_await files.set_limit(limit));
+  if (attr.mode() != fs::kSealedMode) CO_TRY_VOID(co_await files.set_attributes(deleted, {.mode = fs::kSealedMode}));
   co_return deleted;
+}
+
+/// A mirror's copies of deleted volumes have other inode numbers than their names say. This renames them, once after
+/// each promotion.
+awaitable<Result<void>> adopt_mirrored(VolumeDirectory& directory, Ino deleted) {
+  // No inode has a smaller number, but a name such as keep.1 ends in one.
+  constexpr Ino kInoMin = Ino{1} << 32U;
+  const auto ring = directory.client().ring().hex();
+  CO_TRY(const auto promotion, co_await last_promotion(directory.client(), directory.path()));
+  CO_TRY(auto record, co_await directory.read_record(cli::kRingRecords, ring));
+  if (!record || record->promotion() == promotion) co_return Result<void>();
+  CO_TRY(const auto entries, co_await cli::read_entries(directory.files(), deleted));
+  for (const auto& [name, attr] : entries)
+    if (const auto ino = cli::ino_in_deleted_name(name); ino >= kInoMin && ino != attr.ino())
+      CO_TRY_VOID(co_await directory.files().rename(
+          deleted, name, deleted, cli::deleted_name(name.substr(0, name.rfind('.')), attr.ino()), Rename::no_replace));
+  record->set_promotion(promotion);
+  co_return co_await directory.replace_record(cli::kRingRecords, ring, *std::move(record));
 }
 
 /// Succeeds if there is no such directory.
@@ -381,13 +386,7 @@ awaitable<Result<void>> discard_abandoned_volumes(VolumeDirectory& directory) {
 
 awaitable<Result<void>> purge_deleted_volumes(VolumeDirectory& directory) {
   CO_TRY(const auto deleted, co_await sealed_folder(directory));
-  CO_TRY(const auto ring_records, co_await directory.folder(cli::kRingRecords));
-  CO_TRY(const auto rings, co_await cli::read_entries(directory.files(), ring_records));
-  // The inode number in a name shows that the driver has put it here. A mirror's copy has other inode numbers.
-  const auto is_deleted_volume = [&](const DirectoryEntry& entry) {
-    const auto ino = cli::ino_in_deleted_name(entry.name);
-    return ino && (*ino == entry.ino || rings.size() > 1);
-  };
+  CO_TRY_VOID(co_await adopt_mirrored(directory, deleted));
   Result<void> result;
   for (std::uint64_t cookie = 0;;) {
     CO_TRY(const auto page, co_await directory.files().read_directory(deleted, cookie, cli::kEntriesPerAsk, false));
@@ -395,7 +394,8 @@ awaitable<Result<void>> purge_deleted_volumes(VolumeDirectory& directory) {
     cookie = page.back().cookie;
     CO_TRY_VOID(co_await at_once(directory.client().runtime(), page.size(), kVolumesPurgedAtOnce,
                                  [&](std::size_t i) -> awaitable<Result<void>> {
-                                   if (!is_deleted_volume(page[i])) co_return Result<void>();
+                                   // The inode number in a name shows that the driver has put it here.
+                                   if (cli::ino_in_deleted_name(page[i].name) != page[i].ino) co_return Result<void>();
                                    // One volume with an immutable file must not hold up the others.
                                    if (auto purged = co_await purge(directory, deleted, page[i]); !purged)
                                      result = std::move(purged);

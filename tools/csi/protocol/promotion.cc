@@ -8,7 +8,9 @@
 
 #include "proto/base/process/mount_table.h"
 #include "proto/client/whole_ring.h"
+#include "proto/wire/mirrors.h"
 #include "tools/cli/access/csi_layout.h"
+#include "tools/mirror/record.h"
 #include "tools/tree/paths.h"
 
 namespace chordfs::csi {
@@ -17,6 +19,7 @@ namespace {
 struct Promotion {
   Uuid ring;
   std::string path_there, path_here;
+  std::int64_t added = 0;
 };
 
 awaitable<Result<std::vector<Promotion>>> list_promotions(RingClient& client) {
@@ -24,9 +27,13 @@ awaitable<Result<std::vector<Promotion>>> list_promotions(RingClient& client) {
   std::vector<Promotion> promotions;
   for (const auto& mirror : settings.former_mirrors()) {
     Uuid ring;
-    if (!Uuid::parse(mirror.source().ring(), ring)) continue;
-    if (auto here = co_await known_path(client, mirror.dir()))
-      promotions.push_back({.ring = ring, .path_there = mirror.source().path(), .path_here = *std::move(here)});
+    if (!Uuid::parse(mirror.source().ring(), ring) || !has_commit(mirror)) continue;
+    CO_TRY(const auto dir, co_await mirror::live_directory(client, mirror.dir()));
+    if (dir.ino() == 0) continue;
+    auto here = co_await known_path(client, mirror.dir());
+    if (!here) co_return Error{Errc::unavailable, "cannot find the path of a promoted mirror: see chordfs status"};
+    promotions.push_back(
+        {.ring = ring, .path_there = mirror.source().path(), .path_here = *std::move(here), .added = mirror.added()});
   }
   co_return promotions;
 }
@@ -72,18 +79,20 @@ awaitable<Result<std::string>> local_path(RingClient& client, FileSystem& files,
   };
   std::set<std::string> copies;
   CO_TRY(const auto promotions, co_await list_promotions(client));
-  for (const auto& promotion : promotions)
+  CO_TRY(const bool has_record, co_await is_recorded(files, id));
+  for (const auto& promotion : promotions) {
     if (const auto rest = part_below(promotion.path_there, id.path); rest && id.is_of(promotion.ring))
       copies.insert(normal_directory(promotion.path_here + *rest));
-  CO_TRY(const bool has_record, co_await is_recorded(files, id));
-  // A rehearsal may have left another copy.
-  if (has_record || copies.contains(id.path)) copies = {id.path};
-  if (copies.empty()) co_return refusal("which has no promoted mirror of it");
+    if (has_record && part_below(promotion.path_here, id.path)) copies.insert(id.path);
+  }
+  // A rehearsal may have left another copy, and only the operator knows which one is current.
   if (copies.size() > 1)
     co_return refusal(
-        fmt::format("which has several promoted mirrors of it: keep only one of {}", fmt::join(copies, ", ")));
-  CO_TRY(const bool is_mirror, co_await is_in_mirror(files, *copies.begin()));
+        fmt::format("which has several promoted mirrors of it: remove the mirrors' directories, except for one of {}",
+                    fmt::join(copies, ", ")));
+  CO_TRY(const bool is_mirror, co_await is_in_mirror(files, copies.empty() ? id.path : *copies.begin()));
   if (is_mirror) co_return refusal("whose mirror of it is not promoted: see chordfs mirror status");
+  if (copies.empty()) co_return refusal("which has no promoted mirror of it");
   co_return *copies.begin();
 }
 
@@ -94,6 +103,14 @@ awaitable<Result<std::vector<VolumeId>>> former_places(RingClient& client, std::
     if (const auto rest = part_below(promotion.path_here, path))
       places.push_back({.ring = promotion.ring.hex(), .path = normal_directory(promotion.path_there + *rest)});
   co_return places;
+}
+
+awaitable<Result<std::int64_t>> last_promotion(RingClient& client, std::string path) {
+  CO_TRY(const auto promotions, co_await list_promotions(client));
+  std::int64_t last = 0;
+  for (const auto& promotion : promotions)
+    if (part_below(promotion.path_here, path)) last = promotion.added;
+  co_return last;
 }
 
 std::optional<Record> parse_record(const std::string& json) {

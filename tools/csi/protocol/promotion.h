@@ -17,6 +17,8 @@ namespace chordfs::csi {
 awaitable<Result<std::string>> local_path(RingClient& client, FileSystem& files, VolumeId id);
 /// Returns the rings that this directory was mirrored from, with their whole identities and its paths there.
 awaitable<Result<std::vector<VolumeId>>> former_places(RingClient& client, std::string path);
+/// Returns a number that changes with each promotion of this directory, and is 0 before the first.
+awaitable<Result<std::int64_t>> last_promotion(RingClient& client, std::string path);
 
 std::optional<Record> parse_record(const std::string& json);
 
