@@ -347,13 +347,13 @@ void replace(fuse_req_t request, fuse_ino_t ino, unsigned command) {
 int refusal_of_unchecked_flags(fuse_req_t request, unsigned command, unsigned ioctl_flags) {
   const auto caller = rights_of_caller(request), own = own_rights();
   // Since Linux 5.13 this is the only such ioctl, and ext4 refuses it. A container could hide its mounts by chroot(2).
-  if (command == FS_IOC32_SETFLAGS && !(ioctl_flags & FUSE_IOCTL_COMPAT) && caller.pid_namespaces != own.pid_namespaces)
-    return ENOTTY;
+  const bool is_unusual = command == FS_IOC32_SETFLAGS && !(ioctl_flags & FUSE_IOCTL_COMPAT);
+  if (is_unusual && caller.pid_namespaces != own.pid_namespaces) return ENOTTY;
   auto mounts = mounts_seen_by(fuse_req_ctx(request)->pid);
   const auto device = target_of(request).kept.control().device.get();
   std::erase_if(mounts, [&](const MountEntry& one) { return one.device != device; });
   const auto read_only = std::ranges::count_if(mounts, [](const auto& one) { return one.flags.starts_with("ro"); });
-  return read_only == 0 || (read_only < std::ssize(mounts) && may_control(caller, own)) ? 0 : EROFS;
+  return read_only == 0 || (read_only < std::ssize(mounts) && (!is_unusual || may_control(caller, own))) ? 0 : EROFS;
 }
 
 void ioctl(fuse_req_t request, fuse_ino_t ino, unsigned command, void* argument, fuse_file_info*, unsigned flags,

@@ -35,8 +35,9 @@ must_fail "a flag was set through a read-only volume" contains '^[^ ]*d' <(lsatt
 umount volume
 step "a read-only volume keeps its flags"
 
-mkdir inner
-unshare --pid --fork --mount-proc "$bin/chordfs-mount" "$work/inner" --via "$(peer a)" -f >"$work/log/inner" 2>&1 &
+mkdir -p inner "$m/top/data"
+touch "$work/log/inner"
+unshare --pid --fork --mount-proc "$bin/chordfs-mount" "$work/inner" --via "$(peer a)" --subdir /top -f >"$work/log/inner" 2>&1 &
 background+=($!)
 launcher=$!
 wait_until "the mount in a container serves" 60 grep -q 'serving' "$work/log/inner"
