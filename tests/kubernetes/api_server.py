@@ -1,6 +1,7 @@
 """api_server.py DIRECTORY serves the part of the Kubernetes API that storage pods use, at port 443 of loopback.
 
-The directory is their service account's. Each Secret is a file NAME.json there, and is empty while that is missing.
+The directory is their service account's. Each Secret is a file NAME.json there, and is empty while that is missing. The file
+`pod` has the only pod.
 """
 
 import base64
@@ -32,11 +33,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(text)
 
     def do_GET(self):
-        kind, name = self.path.split("/")[-2:]
+        kind, name = self.path.split("?")[0].split("/")[-2:]
         if self.headers["Authorization"] != "Bearer " + (ACCOUNT / "token").read_text():
             return self.answer(401, {"message": "Unauthorized"})
         if kind == "nodes":
             return self.answer(200, {"metadata": {"labels": {"topology.kubernetes.io/zone": "zone-" + name}}})
+        if name == "pods":
+            return self.answer(200, {"items": [json.loads((ACCOUNT / "pod").read_text())]})
         file = ACCOUNT / f"{name}.json"
         secret = json.loads(file.read_text()) if file.exists() else {"metadata": {"name": name, "resourceVersion": "0"}}
         if self.command == "PATCH":

@@ -116,8 +116,10 @@ END
     --service-cluster-ip-range 10.96.0.0/24 --kubelet-preferred-address-types InternalIP --service-account-issuer test \
     --service-account-key-file accounts.key --service-account-signing-key-file accounts.key
   wait_until "the API server answers" 300 quietly kubectl get --raw /readyz
+  # No worker is declared dead by itself, however busy the machine is.
   start_service kube-controller-manager --kubeconfig config --leader-elect=false --secure-port 0 \
-    --root-ca-file certificates/apiserver.crt --flex-volume-plugin-dir /run/flex --pvclaimbinder-sync-period 2s
+    --root-ca-file certificates/apiserver.crt --flex-volume-plugin-dir /run/flex --pvclaimbinder-sync-period 2s \
+    --node-monitor-grace-period 1h
   start_service kube-scheduler --kubeconfig config --leader-elect=false --secure-port 0
 }
 

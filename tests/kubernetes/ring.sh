@@ -11,6 +11,7 @@ step "Kubernetes runs"
 # Few arcs keep four nodes and four kubelets within two processors.
 values=("${without_sidecars[@]}" --set 'storage.directory=/srv/chordfs,storage.options={--arcs=16},storage.resources=null'
   --set 'controller.nodeSelector.role=client,workers.nodeSelector.role=client')
+# shellcheck disable=SC2120  # fails_saying passes arguments.
 install_chart() { helm install chordfs "$chart" --set 'storage.workers={host2,host3,host4}' "${values[@]}" "$@" >/dev/null; }
 upgrade_chart() { helm upgrade chordfs "$chart" --reuse-values "$@" >/dev/null; }
 is_gone() { sleep 1; [ -z "$(kubectl get "$@" -o name)" ]; }
@@ -73,7 +74,10 @@ is "the zones" "$(zones)" "zone2 zone3 zone4"
 step "three pods found one ring, once all have seen their disks"
 
 wait_until "the controller has its key" 300 quietly controller ListSnapshots '{}'
-claim shared "$(create '"name": "shared"')"
+owner=${owner%\}}', "csi.storage.k8s.io/pvc/name": "shared", "csi.storage.k8s.io/pvc/namespace": "default"}'
+create '"name": "pvc-1"' >/dev/null
+bind_volumes() { in_storage 0 csi manifests /k8s | kubectl apply -f - >/dev/null; }
+bind_volumes
 # shellcheck disable=SC2016
 pod writer shared 1000 'cd /data; n=0; until [ -e stop ]; do let ++n; busybox seq $n $((n + 9999)) >file$n; echo $n >>log;
         sync file$n log; sleep 0.2; done; echo $n'
@@ -95,7 +99,7 @@ evict() {
   echo "{\"apiVersion\": \"policy/v1\", \"kind\": \"Eviction\", \"metadata\": {\"name\": \"chordfs-storage-$1\"}}" |
     kubectl create --raw "/api/v1/namespaces/default/pods/chordfs-storage-$1/eviction" -f -
 }
-kubectl drain host3 --ignore-daemonsets --delete-emptydir-data >/dev/null
+kubectl drain host3 --ignore-daemonsets >/dev/null
 fails_saying 'disruption budget' evict 0
 wait_until "the two healthy pods are ready" 300 are_ready 2
 fails_saying 'cannot spare one' upgrade_chart --set "image=$driver_image-next"
@@ -163,6 +167,8 @@ is "the nodes" "$(zones)" "zone1 zone2 zone4"
 
 kill -s KILL "${workers[4]}"
 unset 'workers[4]'
+wait_until "only the dead worker's pod still counts as ready" 300 are_ready 1
+fails_saying 'disruption budget' evict 0
 lose_disk 3
 kubectl delete node host4 >/dev/null
 wait_until "the dead worker's pod is no longer ready" 300 are_ready 2
@@ -182,7 +188,7 @@ read_files "after another installation"
 step "the files outlast the release"
 
 uninstall_chart
-kubectl delete secret chordfs-storage chordfs-controller chordfs-node >/dev/null
+kubectl delete secret/chordfs-{storage,controller,node} pvc/shared pv/pvc-1 >/dev/null
 lose_disk 2
 kubectl cordon host1 host3 >/dev/null
 install_chart
@@ -190,13 +196,14 @@ wait_for_log 0 'waiting for the pods of host1, host3,'
 has_no_node 2
 kubectl uncordon host1 host3 >/dev/null
 wait_for_ring
-read_files "without the Secrets and the first disk"
+bind_volumes
+read_files "without the Secrets, the claim and the first disk"
 step "a first pod with an empty disk founds no second ring, even without the Secrets"
 
 in_storage 0 verify
 no_verify "the ring was verified in its pod"
 uninstall_chart
-kubectl delete secret chordfs-storage >/dev/null
+kubectl delete secret chordfs-{storage,controller,node} >/dev/null
 on_each_worker on_worker rm -r /srv/chordfs /var/lib/chordfs-storage-notes
 install_chart
 wait_for_ring

@@ -8,11 +8,38 @@
 #include "tools/cli/frame/connection.h"
 #include "tools/cli/reports/health.h"
 #include "tools/cli/reports/nodes.h"
+#include "tools/csi/cluster/api_server.h"
 
 namespace chordfs::csi {
 
 namespace {
 constexpr std::uint32_t kNodeTokenSeconds = 300;
+
+/// A pod that only fails its readiness probe does not count, or the survivors would excuse each other.
+bool is_pod_down(const boost::json::value& pod) {
+  const auto has = [&](std::string_view pointer, const boost::json::object& wanted) {
+    boost::system::error_code missing;
+    const auto* list = pod.find_pointer(pointer, missing);
+    return list != nullptr && std::ranges::any_of(list->as_array(), [&](const boost::json::value& item) {
+             return std::ranges::all_of(wanted, [&](const auto& field) {
+               const auto* value = item.as_object().if_contains(field.key());
+               return value != nullptr && *value == field.value();
+             });
+           });
+  };
+  // Only the control plane marks a pod whose containers are ready, when its kubelet is silent.
+  const bool has_lost_kubelet = has("/status/conditions", {{"type", "ContainersReady"}, {"status", "True"}}) &&
+                                has("/status/conditions", {{"type", "Ready"}, {"status", "False"}});
+  return has_lost_kubelet || !string_at(pod, "/metadata/deletionTimestamp").empty() ||
+         !has("/status/containerStatuses", {{"name", "node"}, {"started", true}});
+}
+
+bool has_pod_down() {
+  const auto pods =
+      get_object("/api/v1/namespaces/" + own_namespace() +
+                 "/pods?labelSelector=app.kubernetes.io/name%3Dchordfs,app.kubernetes.io/component%3Dstorage");
+  return pods && std::ranges::any_of(pods->at("items").as_array(), is_pod_down);
+}
 
 template <class T, class Work>
 Result<T> with_ring(const std::string& via, Work work) {
@@ -41,9 +68,13 @@ Result<void> check_ready(const std::string& via) {
     CO_TRY(const auto status, co_await cli::ask_status(ring.client, parse_endpoints(via)->front(), {}));
     CO_TRY(const auto health, co_await look_at_health(ring.client));
     const auto own = endpoint_of(status.peer());
-    for (const auto& node : health.nodes)
-      if (const auto advice = cli::advice_on(health, {node}); std::ranges::count(advice.waited_for, own) > 0)
+    const bool has_silent_node = !std::ranges::all_of(health.nodes, &NodeHealth::answers);
+    for (const auto& node : health.nodes) {
+      const auto advice = cli::advice_on(health, {node});
+      if (std::ranges::count(advice.waited_for, own) > 0 ||
+          (node.at == own && !advice.may() && has_silent_node && !has_pod_down()))
         co_return Error{Errc::unavailable, cli::advice_text(health, {node}, advice)};
+    }
     co_return Result<void>();
   });
 }

@@ -69,6 +69,11 @@
   {{- if ne (get $installed "chordfs-directory") (clean $values.storage.directory) }}
     {{- fail (printf "storage.directory must stay %s, where the data is" (get $installed "chordfs-directory")) }}
   {{- end }}
+  {{- range get $installed "chordfs-more-directories" | default "[]" | fromJsonArray }}
+    {{- if not (or (has (print (clean .) "/") $directories) $isForced) }}
+      {{- fail (printf "storage.moreDirectories: %s may hold data: run chordfs disk drain and disk forget for it on each node%s" . $orForce) }}
+    {{- end }}
+  {{- end }}
   {{- if ne (get $installed "chordfs-port") (int $values.storage.port | toString) }}
     {{- fail (printf "storage.port must stay %s, where the mounts reach the ring" (get $installed "chordfs-port")) }}
   {{- end }}

@@ -4,6 +4,7 @@
 {{- define "chordfs.storagePod" -}}
 {{- $storage := .Values.storage }}
 {{- $directory := clean $storage.directory }}
+{{- $count := include "chordfs.storageWorkers" . | fromJsonArray | len }}
 {{- $port := int $storage.port -}}
 metadata:
   labels: {{ include "chordfs.labels" "storage" }}
@@ -32,7 +33,7 @@ spec:
         {{- if (.Values.monitoring).enabled }}
         - --web=$(HOST_IP):{{ int .Values.monitoring.port }}
         {{- end }}
-        {{- if not (regexMatch "(^| )--maintenance-on-stop" (join " " $storage.options)) }}
+        {{- if not (regexMatch "(^| )--maintenance-on-stop" ($storage.options | default list | join " ")) }}
         - --maintenance-on-stop=15min
         {{- end }}
         {{- range $storage.options }}
@@ -41,6 +42,8 @@ spec:
       env:
         - {name: CHORDFS_KEYS, value: {{ print $directory "/keys" | quote }}}
         - {name: CHORDFS_VIA, value: "127.0.0.1:{{ $port }}"}
+        # kubectl drain would refuse a pod with an emptyDir.
+        - {name: TMPDIR, value: /dev/shm}
         - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
         - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
       envFrom: [{configMapRef: {name: chordfs-storage}}]
@@ -52,21 +55,22 @@ spec:
       # A slow node must not be killed, so this probe never gives up, and there is no liveness probe.
       startupProbe:
         {{- /* A ring of one or two nodes can never spare one. */}}
-        exec: {command: {{ lt (include "chordfs.storageWorkers" . | fromJsonArray | len) 3 | ternary "[chordfs, status]" "[chordfs, can-stop, --any]" }}}
+        exec: {command: {{ lt $count 3 | ternary "[chordfs, status]" "[chordfs, can-stop, --any]" }}}
         periodSeconds: 5
         timeoutSeconds: 60
         failureThreshold: 100000000
       readinessProbe:
         exec: {command: [chordfs-csi, probe-storage, --via, "127.0.0.1:{{ $port }}"]}
-        periodSeconds: 10
+        {{- /* Each probe asks all nodes. */}}
+        periodSeconds: {{ gt $count 10 | ternary 30 5 }}
         timeoutSeconds: 60
+        failureThreshold: 2
       terminationMessagePolicy: FallbackToLogsOnError
       securityContext: {{ include "chordfs.confined" . }}
       resources: {{ toJson $storage.resources }}
       volumeMounts:
         - {name: data, mountPath: {{ quote $directory }}}
         - {name: notes, mountPath: {{ include "chordfs.notes" . }}}
-        - {name: tmp, mountPath: /tmp}
         {{- range $number, $path := $storage.moreDirectories }}
         - {name: disk-{{ $number }}, mountPath: {{ clean $path | quote }}}
         {{- end }}
@@ -81,7 +85,6 @@ spec:
       volumeMounts: [{name: data, mountPath: {{ quote $directory }}, readOnly: true}]
   volumes:
     - {name: notes, hostPath: {path: {{ include "chordfs.notes" . }}, type: DirectoryOrCreate}}
-    - {name: tmp, emptyDir: {medium: Memory}}
     {{- range $number, $path := $storage.moreDirectories }}
     - {name: disk-{{ $number }}, hostPath: {path: {{ clean $path | quote }}, type: DirectoryOrCreate}}
     {{- end }}

@@ -65,6 +65,7 @@ kind: Role
 metadata: {name: chordfs-storage, namespace: {{ $namespace }}}
 rules:
   - {apiGroups: [""], resources: [secrets], resourceNames: [chordfs-storage, chordfs-controller, chordfs-node], verbs: [get, patch]}
+  - {apiGroups: [""], resources: [pods], verbs: [list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -75,6 +75,7 @@ metadata:
   annotations:
     chordfs-pod-hash: {{ sha256sum $pod | quote }}
     chordfs-directory: {{ quote $directory }}
+    chordfs-more-directories: {{ .Values.storage.moreDirectories | default list | toJson | quote }}
     chordfs-port: {{ int .Values.storage.port | quote }}
 spec:
   replicas: {{ len $workers }}
