@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 
-from driver import MIB, Role, capability, chordfs, fails_with, issue_keys, refused, run_steps, wait_until
+from driver import BIN, MIB, Role, capability, chordfs, fails_with, issue_keys, refused, run_steps, wait_until
 
 TOP = pathlib.Path(sys.argv[1])
 VOLUMES = TOP / "k8s"
@@ -114,11 +114,15 @@ def a_full_volume_is_copied_at_its_size():
     for number in range(10):
         with open(VOLUMES / f"full/sparse{number}", "wb", 0) as file:
             for at in (500_000, 5000):
-                os.pwrite(file.fileno(), b"x" * 100, at)
-    (VOLUMES / "full/log").write_bytes(b"y" * (MIB - 2000))
+                os.pwrite(file.fileno(), b"x" * 100, at - 3000 * (number == 0))
+            if number == 0:
+                # Its copy would fit into its inode, where holes count.
+                os.fsync(file.fileno())
+                file.truncate(2600)
+    (VOLUMES / "full/log").write_bytes(b"y" * (MIB - 1900))
     taken = snapshot("full", volume).snapshot_id
     create("restored", parameters={"files": "12"}, volume_content_source={"snapshot": {"snapshot_id": taken}})
-    assert usage("restored")["bytes"] == usage("full")["bytes"] == usage("restored")["bytes_max"] == MIB
+    assert usage("restored")["bytes"] == usage("full")["bytes"] == usage("restored")["bytes_max"] == MIB, (usage("restored"), usage("full"))
     chordfs("quota", "set", "/k8s/full", "--size", "512K", "--files", "5")
     create("cloned", MIB // 2, parameters={"files": "5"}, volume_content_source={"volume": {"volume_id": volume}})
     assert (usage("cloned")["bytes_max"], usage("cloned")["files_max"]) == (MIB // 2, 5)
@@ -164,6 +168,9 @@ def manifests_bind_the_volumes_again():
     taken = snapshot("snapshot-1", volume, parameters=metadata("volumesnapshot", "nightly")).snapshot_id
     (VOLUMES / "Of_0.4").mkdir()
     (VOLUMES / ".csi-volumes/Of_0.4").symlink_to("{}")
+    (VOLUMES / "rescued").mkdir()
+    said = subprocess.run([BIN / "chordfs", "csi", "manifests", "/k8s"], capture_output=True, text=True, check=True).stderr
+    assert "/k8s/rescued is left out" in said and ".deleted" not in said, said
     old = create("Of_0.4", 0, parameters=metadata("pvc", "repeated")).volume_id
 
     items = json.loads(chordfs("csi", "manifests", "/k8s/", "--storage-class", "fast"))["items"]

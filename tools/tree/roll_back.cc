@@ -196,6 +196,13 @@ class RollBack {
 
   awaitable<Result<void>> copy_contents(const Opened& from, const Opened& to) {
     CO_TRY(const auto data, co_await data_of(from.attr));
+    // The first bytes of a file without extents go into its inode, where holes count in quotas. A byte beyond the end
+    // gives the copy an extent until it is truncated.
+    if (std::ranges::any_of(data.all(), [](auto range) { return range.from > 0 && range.from < kInlineBytesMax; })) {
+      const auto beyond = std::max<std::uint64_t>(from.attr.size(), kInlineBytesMax);
+      CO_TRY_VOID(co_await files_.write(to.handle, beyond, Bytes::take(std::string(1, '\0'))));
+      CO_TRY_VOID(co_await files_.flush(to.handle));
+    }
     for (const auto [begin, end] : data.all()) {
       for (auto at = begin; at < end;) {
         auto copied = co_await files_.copy(from.handle, at, to.handle, at, end - at);

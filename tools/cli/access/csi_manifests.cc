@@ -85,6 +85,13 @@ class Manifests {
       CO_TRY(const auto volume, co_await look_at(files_, {top.ino(), record.name}));
       if (volume) add_volume(record, *volume);
     }
+    CO_TRY(const auto entries, co_await read_entries(files_, top.ino()));
+    std::set<std::string> recorded;
+    for (const auto& record : volumes) recorded.insert(record.name);
+    for (const auto& [name, attr] : entries)
+      if (attr.type() == wire::FILE_DIRECTORY && !name.starts_with('.') && !recorded.contains(name))
+        fmt::print(stderr, "{} is left out, because it has no record: write a static volume for it\n",
+                   printable(joined(path_, name)));
     CO_TRY(const auto snapshots, co_await read_records(top.ino(), kSnapshotRecords));
     for (const auto& record : snapshots) CO_TRY_VOID(co_await add_snapshot(record));
     // JSON is YAML, and quotes every name. An object on each line is easy to filter.

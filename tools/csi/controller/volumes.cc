@@ -105,8 +105,11 @@ awaitable<Result<void>> move_to_deleted(VolumeDirectory& directory, std::string 
     CO_TRY_VOID(co_await set_schedule(directory.client(), schedule));
   }
   CO_TRY(const auto deleted, co_await sealed_folder(directory));
-  co_return co_await directory.files().rename(directory.ino(), name, deleted, cli::deleted_name(name, found->ino()),
-                                              Rename::no_replace);
+  const auto moved = co_await directory.files().rename(directory.ino(), name, deleted,
+                                                       cli::deleted_name(name, found->ino()), Rename::no_replace);
+  if (moved.code() != Errc::not_permitted) co_return moved;
+  co_return Error{moved.code(), fmt::format("{} is immutable or append-only: run chattr -ia on it",
+                                            cli::joined(directory.path(), name))};
 }
 
 /// Removes all that belongs to a volume, except its own directory.
