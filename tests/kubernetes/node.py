@@ -278,6 +278,24 @@ def a_kubelet_keeps_published_volumes_alone():
     assert (publish("rw") / "state").read_text() == "saved"
 
 
+def no_mounter_leaves_after_the_kubelet():
+    """No successor would come, however late the node's own signal is."""
+    with kubelet():
+        node.stop()
+        node.start()
+        node.wait_for_line("connected to the mounter")
+    with open(HOST / "rw/state", "w") as state:
+        mounter.process.terminate()
+        node.wait_for_line("the kubelet has ended")
+        node.stop()
+        state.write("late")
+        state.flush()
+        os.fsync(state.fileno())
+    assert mounter.process.wait() == 0
+    start_both()
+    assert (publish("rw") / "state").read_text() == "late"
+
+
 def a_reboot_ends_in_an_outage():
     with frozen(RING):
         terminate_both(mounter, reaches_children=True)
@@ -336,6 +354,7 @@ def an_outage_stops_new_pods_and_no_deletion():
 
 run_steps(nothing_is_published_by_mistake, volumes_share_one_mount, restarts_disturb_no_writer, the_death_of_both_is_reported,
           new_mounts_get_the_workers_zone, a_reboot_waits_for_the_pods_alone, a_kubelet_keeps_published_volumes_alone,
-          *sized((), (a_reboot_ends_in_an_outage,)), idle_volumes_cost_no_requests, an_outage_stops_new_pods_and_no_deletion)
+          *sized((), (no_mounter_leaves_after_the_kubelet, a_reboot_ends_in_an_outage)),
+          idle_volumes_cost_no_requests, an_outage_stops_new_pods_and_no_deletion)
 node.stop()
 mounter.stop()

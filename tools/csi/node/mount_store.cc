@@ -4,6 +4,7 @@
 
 #include "proto/base/at_end.h"
 #include "tools/csi/mounter/mounter.h"
+#include "tools/csi/mounter/worker.h"
 #include "tools/csi/node/bind_mounts.h"
 
 namespace chordfs::csi {
@@ -20,6 +21,7 @@ constexpr auto kPermitStopAfter = 5s;
 MountStore::MountStore(const StateDirectory& directory, std::string zone)
     : directory_(directory),
       zone_(std::move(zone)),
+      had_kubelet_(is_kubelet_running()),
       connection_([this] { keep_connected(); }),
       maintenance_([this] { keep_maintaining(); }) {}
 
@@ -96,6 +98,8 @@ void MountStore::serve_next(Lock& lock) {
 }
 
 void MountStore::permit_stop() {
+  if (had_kubelet_ && !is_kubelet_running())
+    return spdlog::info("the kubelet has ended, so the mounter would have no successor, and has to stay");
   is_stop_requested_ = false;
   // If both are told to stop, the node goes first, because only the mounter can serve.
   if (is_exiting_) return;

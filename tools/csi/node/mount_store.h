@@ -59,6 +59,7 @@ class MountStore {
   bool is_mounter_ready_ = false;   ///< It holds all mounts, and has no permission to stop.
   bool is_stop_requested_ = false;  ///< The mounter waits for that permission. Only `connection_` uses this.
   bool is_exiting_ = false;
+  const bool had_kubelet_;
   std::thread connection_, maintenance_;
 };
 
