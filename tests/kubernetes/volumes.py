@@ -122,7 +122,7 @@ def a_full_volume_is_copied_at_its_size():
     (VOLUMES / "full/log").write_bytes(b"y" * (MIB - 1900))
     taken = snapshot("full", volume).snapshot_id
     create("restored", parameters={"files": "12"}, volume_content_source={"snapshot": {"snapshot_id": taken}})
-    assert usage("restored")["bytes"] == usage("full")["bytes"] == usage("restored")["bytes_max"] == MIB, (usage("restored"), usage("full"))
+    assert usage("restored")["bytes"] == usage("full")["bytes"] == usage("restored")["bytes_max"] == MIB
     chordfs("quota", "set", "/k8s/full", "--size", "512K", "--files", "5")
     create("cloned", MIB // 2, parameters={"files": "5"}, volume_content_source={"volume": {"volume_id": volume}})
     assert (usage("cloned")["bytes_max"], usage("cloned")["files_max"]) == (MIB // 2, 5)
