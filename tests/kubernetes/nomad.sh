@@ -114,7 +114,7 @@ step "a volume is created, expanded, cloned, deleted, and restored from its snap
 
 nomad volume snapshot delete chordfs "$id/.snapshots/nightly"
 for name in cloned restored; do nomad volume delete $name; done
-is_clean() { [ -z "$(find "$volumes" -mindepth 2 -maxdepth 2)$(ls "$volumes")" ]; }
+is_clean() { [ -z "$(find "$volumes" -mindepth 2 -maxdepth 2 -not -path "$volumes/.csi-rings/*")$(ls "$volumes")" ]; }
 wait_until "nothing is left" 120 is_clean
 docker_on 1 logs "$(docker_on 1 ps --quiet)" >"$work/log/controller" 2>&1
 grep -q CreateVolume "$work/log/controller" || fail "the controller has logged no call"

@@ -161,19 +161,21 @@ wait_for_log 1 'has left its ring'
 wait_for_ring
 fails_saying 'one worker at a time' upgrade_chart --set 'storage.workers={host2}'
 upgrade_chart --set 'storage.workers={host2,host1,host4}'
-kubectl delete pvc/data-chordfs-storage-1 pod/chordfs-storage-1 >/dev/null
+kubectl delete --wait=false pvc/data-chordfs-storage-1 pod/chordfs-storage-1 >/dev/null
 writer_goes_on "a worker removed from the middle"
 is "the nodes" "$(zones)" "zone1 zone2 zone4"
 
 kill -s KILL "${workers[4]}"
 unset 'workers[4]'
+step "a worker dies"
 wait_until "only the dead worker's pod still counts as ready" 300 are_ready 1
 fails_saying 'disruption budget' evict 0
+step "the others cannot be drained"
 lose_disk 3
 kubectl delete node host4 >/dev/null
 wait_until "the dead worker's pod is no longer ready" 300 are_ready 2
 upgrade_chart --set 'storage.workers={host2,host1,host3}'
-kubectl delete pvc/data-chordfs-storage-2 pod/chordfs-storage-2 --ignore-not-found >/dev/null
+kubectl delete --wait=false pvc/data-chordfs-storage-2 pod/chordfs-storage-2 --ignore-not-found >/dev/null
 writer_goes_on "a dead worker replaced"
 
 in_pod writer ': >/data/stop'
