@@ -149,9 +149,11 @@ kubectl get --raw "/api/v1/namespaces/default/services/chordfs-storage:$port/pro
   fail "the ServiceMonitor's port has no metrics"
 
 upgrade_chart --set image=localhost/missing:1
-wait_until "the rollout stops at its first pod" 300 are_ready 2
+lacks_image() { sleep 1; kubectl get pod chordfs-storage-2 2>&1 | contains ErrImageNeverPull; }
+wait_until "the rollout stops at its first pod" 300 lacks_image
+wait_for_ring 2
 helm rollback chordfs >/dev/null
-kubectl delete pod chordfs-storage-2 >/dev/null
+kubectl delete pod chordfs-storage-2 --wait=false --ignore-not-found >/dev/null
 writer_goes_on "an upgrade to a missing image undone"
 
 upgrade_chart --set 'storage.workers={host2,host3,host4,host1}'
