@@ -58,16 +58,22 @@ BlockDisk& Disks::add_record(wire::DiskRecord record) {
 
 awaitable<Result<void>> Disks::activate(BlockDisk& disk, BlockDisk::Opens what) {
   // The record is durable before the marker, so that a crash leaves no disk that seems to be another node's.
+  disk.record().set_is_pending(disk.is_forgotten());
   CO_TRY_VOID(co_await save());
   CO_TRY_VOID(co_await disk.open(what, owner_));
+  set_active(disk);
+  CO_TRY_VOID(co_await save());
+  changed_();
+  co_return Result<void>();
+}
+
+void Disks::set_active(BlockDisk& disk) {
   // This disk takes the place of those that were forgotten.
   for (const auto& [number, other] : disks_)
     if (other->is_forgotten()) other->record().clear_size();
   disk.record().set_use(wire::DiskRecord::ACTIVE);
+  disk.record().set_is_pending(false);
   disk.record().set_size(disk.last_space().total);
-  CO_TRY_VOID(co_await save());
-  changed_();
-  co_return Result<void>();
 }
 
 awaitable<Result<void>> Disks::add(std::string path) {

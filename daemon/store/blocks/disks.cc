@@ -96,16 +96,20 @@ awaitable<Result<std::vector<std::string>>> Disks::load(std::vector<std::string>
     co_return Result<void>();
   }));
 
-  bool has_moved = false;
+  bool has_changed = false;
   for (std::size_t i = 0; i < paths.size(); ++i) {
     auto* disk = found[i] ? with_marker(found[i]->marker) : nullptr;
+    if (disk != nullptr && disk->record().is_pending()) {
+      set_active(*disk);
+      has_changed = true;
+    }
     if (disk == nullptr || disk->is_forgotten()) continue;
     if (disk->is_readable())
       co_return Error{Errc::invalid,
                       fmt::format("{} and {} are the same disk: give it once", disk->record().path(), paths[i])};
     if (disk->record().path() != paths[i]) {
       disk = &move_to(*disk, paths[i]);
-      has_moved = true;
+      has_changed = true;
     }
     remembered.insert(paths[i]);
     std::ignore = co_await disk->open(BlockDisk::Opens::known, owner_);
@@ -128,8 +132,8 @@ awaitable<Result<std::vector<std::string>>> Disks::load(std::vector<std::string>
   const bool has_new_sizes = std::ranges::any_of(known.disks(), [this](const auto& record) {
     return record.size() == 0 && disks_.at(static_cast<DiskNumber>(record.number()))->record().size() != 0;
   });
-  if (has_moved || has_new_sizes)
-    if (const auto saved = co_await save(); !saved && has_moved) co_return saved.error();
+  if (has_changed || has_new_sizes)
+    if (const auto saved = co_await save(); !saved && has_changed) co_return saved.error();
   CO_TRY_VOID(co_await first().space());
   co_return fresh;
 }

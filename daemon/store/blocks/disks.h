@@ -108,6 +108,7 @@ class Disks {
   awaitable<Result<VolumeProbe>> probe(std::string path);
   BlockDisk& add_record(wire::DiskRecord record);
   awaitable<Result<void>> activate(BlockDisk& disk, BlockDisk::Opens what);
+  void set_active(BlockDisk& disk);
   bool is_for_metadata(const BlockDisk& disk) const;
   std::uint64_t sharers_of(const BlockDisk& disk) const;
   std::uint64_t total_of(const BlockDisk& disk) const;

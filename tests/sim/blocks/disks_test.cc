@@ -133,6 +133,41 @@ TEST_F(DiskCommands, AnAdoptionOutlastsRestartsAndReadsEveryBlock) {
   EXPECT_EQ(ls("/a").damaged(), 1U);
 }
 
+// Swarm seed 31200346.
+TEST_F(DiskCommands, AStartCompletesAnAdditionOrAdoptionThatAPowerLossHasInterrupted) {
+  const auto interrupt = [&](const std::string& path, awaitable<Result<void>> command) {
+    const auto marker = [&] { return runtime.run(records->extra_volume(path)->probe()).value(); };
+    const auto before = marker().owner;
+    platter.options().latency.sync = 1s;
+    begin(std::move(command));
+    while (marker().owner == before) runtime.advance(10ms);
+    const auto roll_back = platter.save_first();
+    platter.options().latency = {};
+    runtime.advance(5s);
+    power_off();
+    roll_back();
+  };
+  platter.attach("/c", kDiskBytes);
+  interrupt("/c", disks().add("/c"));
+  reboot();
+  EXPECT_EQ(ls("/c").state(), "") << "only the configuration shows that the disk is still wanted";
+  reboot({"/c"});
+  reboot();
+  EXPECT_EQ(ls("/c").state(), "active");
+
+  put_on(kA, 0, 3);
+  power_off();
+  platter.wipe_first();
+  const auto lost = std::exchange(owner.node, Uuid(2, 2));
+  reboot();
+  interrupt("/a", disks().adopt("/a", *runtime.run(disks().read_marker("/a")).value()));
+  reboot({"/a"});
+  EXPECT_EQ(disks().adopted_from(), lost.bytes());
+  scrubber->start();
+  runtime.advance(5s);
+  EXPECT_EQ(ls("/a").blocks(), 3U);
+}
+
 TEST_F(DiskCommands, ADiskOfAnotherNodeOrRingIsNotUsed) {
   EXPECT_EQ(disks().set_owner({.ring = Uuid(1, 2), .node = owner.node}).code(), Errc::not_permitted);
   runtime.run(disks().find(kA)->write_owner({.ring = owner.ring, .node = Uuid(2, 2)}));
