@@ -256,10 +256,12 @@ void SelfCheck::answer(wire::PingReply& reply, const wire::PingRequest& request)
     const auto peers = roster_.known().nodes().empty() ? client_.health().possible_relays(self_) : next_peers();
     for (const auto& peer : peers) client_.health().check(peer);
   }
-  // Only a fast result can put the asker in the wrong, so a slow one stays for long.
+  // Only a fast result can put the asker in the wrong, so a slow one stays for long. Even a recent fast one may be from
+  // before all links became slow.
   if (request.wants_speed_test() &&
-      now >= tested_at_ + (best_rate_ > kComparedRateMin ? 2 * kTestEvery : 10 * kRateKeptFor)) {
+      now >= (best_rate_ > kComparedRateMin ? rate_dropped_at_ + 2 * kTestEvery : tested_at_ + 10 * kRateKeptFor)) {
     best_rate_ = 0;
+    rate_dropped_at_ = now;
     is_asked_for_rate_ = true;
     test_at_ = now;
   }

@@ -73,7 +73,7 @@ class SelfCheck {
   std::map<Endpoint, Link> links_;
   std::uint64_t best_rate_ = 0;
   bool is_asked_for_rate_ = false;
-  Time tested_at_ = Time::min(), test_at_{}, disk_sound_at_ = runtime_.now();
+  Time tested_at_ = Time::min(), rate_dropped_at_ = Time::min(), test_at_{}, disk_sound_at_ = runtime_.now();
   int slow_rounds_ = 0, unsure_rounds_ = 0;
   wire::Slowness found_, cause_;  ///< The latest findings, and those that the verdict rests on.
   bool is_slow_ = false;
