@@ -27,8 +27,10 @@ constexpr std::size_t kViaMax = 32;
 constexpr Duration kPerMegabyte = 125ms;
 
 /// A node that does not lead refuses a request only when it has received all of it. So a payload of this size waits
-/// until a small request has found the leader.
+/// until a small request has found the leader, also if the cache names one.
 TUNABLE(std::size_t, kProbedBytesMin, 128U << 10, 2048);
+/// A slow upload is no outage, so the timeout begins anew after one that must be repeated. But only so often.
+constexpr int kUploadsRepeatedMax = 3;
 
 Request leader_probe(ArcNumber arc) {
   Request request;
@@ -383,8 +385,16 @@ awaitable<Result<Reply>> Router::call_arc(ArcNumber arc, Request request, Durati
   // Who names a time of his own looks after something himself.
   if (hooks_.timeout() == 0s || deadline != kClientDeadline)
     co_return co_await try_arc(arc, std::move(request), deadline);
-  for (const auto since = runtime_.now();;) {
-    auto reply = co_await try_arc(arc, request, deadline, since);
+  int uploads = 0;
+  for (auto since = runtime_.now();;) {
+    bool has_uploaded = false;
+    auto reply = co_await try_arc(arc, request, deadline, since, nullptr,
+                                  uploads < kUploadsRepeatedMax ? &has_uploaded : nullptr);
+    if (has_uploaded) {
+      ++uploads;
+      since = runtime_.now();
+      continue;
+    }
     if (reply.code() != Errc::unavailable || runtime_.now() >= co_await give_up_at(arc, since)) co_return reply;
     co_await runtime_.sleep(runtime_.jitter(kWaitEvery));
   }
@@ -397,13 +407,15 @@ awaitable<Time> Router::give_up_at(ArcNumber arc, Time since) {
 }
 
 awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duration deadline, std::optional<Time> since,
-                                         Attempts* attempts) {
+                                         Attempts* attempts, bool* has_uploaded) {
   const auto begun = runtime_.now();
   ++runtime_.counts().of("requests to arcs");
   ArcCall call(arc, runtime_.now(), deadline);
   const auto leader =
       waits_for(runtime_, co_await asio::this_coro::cancellation_state, [&call] { return call.words(); });
   const auto guess = begin(call);
+  const bool is_large = request.payload.size() >= kProbedBytesMin;
+  std::optional<Endpoint> probed;
   while (runtime_.now() < call.until() || co_await goes_on(call, begun, since)) {
     auto node = call.next();
     if (!node) {
@@ -412,14 +424,21 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
     }
     if (attempts != nullptr) CO_TRY_VOID(attempts->prepare(request.header));
     std::optional<Request> probe;
-    if (request.payload.size() >= kProbedBytesMin && leader_of(arc) != node) probe = leader_probe(arc);
+    if (is_large && std::exchange(probed, std::nullopt) != node) probe = leader_probe(arc);
     ArcCall::Asked asked;
     auto reply = co_await ask(call, *std::move(node), probe ? *probe : request, asked, probe ? nullptr : attempts);
     learn(arc, asked, guess);
-    switch (call.take(asked, runtime_.now())) {
+    const auto then = call.take(asked, runtime_.now());
+    if (has_uploaded != nullptr && is_large && !probe && then != ArcCall::Then::answered &&
+        asked.took > Patience::kNodeMax + kClientDeadline) {
+      *has_uploaded = true;
+      break;
+    }
+    switch (then) {
       case ArcCall::Then::answered:
         if (probe && reply) {
           REACHED("leader is found before a block is sent");
+          probed = asked.node;
           call.again(std::move(asked.node));
           break;
         }

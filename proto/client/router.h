@@ -78,9 +78,11 @@ class Router {
   awaitable<Result<Reply>> call_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
   /// Sends the request to the arc's leader, in one attempt. If no node answers at all, that takes longer than the
   /// deadline, because the nodes may only be slow; but it does not go on beyond the client's timeout, counted `since`.
-  /// With `attempts` the request is a transaction that expires.
+  /// With `attempts` the request is a transaction that expires. With `has_uploaded` the attempt ends, and sets that,
+  /// when a large payload has moved for longer than any timeout and must be sent again.
   awaitable<Result<Reply>> try_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline,
-                                   std::optional<Time> since = {}, Attempts* attempts = nullptr);
+                                   std::optional<Time> since = {}, Attempts* attempts = nullptr,
+                                   bool* has_uploaded = nullptr);
   /// Client describes these.
   awaitable<Time> give_up_at(ArcNumber arc, Time since);
   bool has_outage() const { return outages_.any(runtime_.now()); }

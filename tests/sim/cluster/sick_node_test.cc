@@ -30,6 +30,12 @@ class SickNode : public testing::Test, protected Cluster {
     return timed(
         count, [this](std::size_t) { return user.put_block(blocks.emplace_back(user.new_block(kRootIno)), contents); });
   }
+  Result<Reply> put_through_leader() {
+    Request request{.header = {}, .payload = contents};
+    request.header.mutable_put_block()->set_block(user.new_block(kRootIno));
+    request.header.mutable_put_block()->set_crc(crc32c(contents.view()));
+    return world.run(user.call_arc(0, std::move(request)), 1h);
+  }
   Duration read_all() {
     return timed(blocks.size(), [this](std::size_t i) -> awaitable<Result<void>> {
       CO_TRY_VOID(co_await user.get_block(blocks[i], 0, kBlock, {.length = kBlock}));
@@ -293,6 +299,18 @@ TEST_F(SickNode, SpeedTestsAreRareWhileAllLinksAreThin) {
   EXPECT_LT(tested() - before, 4U << 20);
 }
 
+TEST_F(SickNode, LinksThatAllTurnThinAtOnceRaiseNoAlarm) {
+  for (auto after = 0ms; after < 2s; after += 250ms) {
+    use_for(70s + after);
+    for (const auto* host : ring.members()) limit(*host, 10 * kMegabit);
+    for (int i = 0; i < 10; ++i) {
+      use_for(1s);
+      expect_no_alarm();
+    }
+    for (const auto* host : ring.members()) limit(*host, 0);
+  }
+}
+
 TEST_F(SickNode, AStarvedLeaderHandsOverUnlessAllAreStarved) {
   const auto starve = [&](const std::vector<SimHost*>& hosts) {
     for (int turn = 0; turn < 100; ++turn) {
@@ -400,13 +418,33 @@ TEST_F(SickNode, NoBlockIsSentToANodeThatWouldRefuseItAsAFollower) {
     if (&from == &console && request.header.has_put_block()) ++sent;
     return Result<void>();
   };
-  Request request{.header = {}, .payload = contents};
-  request.header.mutable_put_block()->set_block(user.new_block(kRootIno));
-  request.header.mutable_put_block()->set_crc(crc32c(contents.view()));
   network.options().relays = false;
-  EXPECT_TRUE(world.run(user.call_arc(0, std::move(request))));
-  EXPECT_EQ(sent, 2U);
+  EXPECT_TRUE(put_through_leader());
+  EXPECT_EQ(sent, 1U);
   network.options() = {};
+}
+
+TEST_F(SickNode, NoBlockIsSentToAFormerLeader) {
+  EXPECT_EQ(change(), Errc::ok);
+  network.cut(console, ring.host(sick));
+  const_cast<Arcs*>(ring.node(sick)->arcs())->set_slow(true);
+  for (int i = 0; i < 200 && ring.node(sick)->arcs()->leads(0); ++i) wait(10ms);
+  ASSERT_FALSE(ring.node(sick)->arcs()->leads(0));
+  network.heal();
+  network.limit_uplink(console, kBlock / 10);
+  const auto began = world.now();
+  EXPECT_TRUE(put_through_leader());
+  EXPECT_LT(world.now() - began, 15s);
+}
+
+TEST_F(SickNode, TheTimeOfASlowUploadDoesNotCountAsAnOutage) {
+  network.limit_uplink(console, kBlock / 70);
+  world.after(55s, [this] {
+    for (const auto* host : ring.members()) network.cut(console, *host);
+  });
+  world.after(90s, [this] { network.heal(); });
+  const auto stored = put_through_leader();
+  EXPECT_TRUE(stored) << stored.error().text();
 }
 
 TEST_F(SickNode, ALargeRequestCrossesAThinLinkOnce) {
