@@ -426,11 +426,12 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
     std::optional<Request> probe;
     if (is_large && std::exchange(probed, std::nullopt) != node) probe = leader_probe(arc);
     ArcCall::Asked asked;
+    const auto moves = is_large ? runtime_.counts().of(kSlowUploadWaits) : 0;
     auto reply = co_await ask(call, *std::move(node), probe ? *probe : request, asked, probe ? nullptr : attempts);
     learn(arc, asked, guess);
     const auto then = call.take(asked, runtime_.now());
     if (has_uploaded != nullptr && is_large && !probe && then != ArcCall::Then::answered &&
-        asked.took > Patience::kNodeMax + kClientDeadline) {
+        asked.took > Patience::kNodeMax && runtime_.counts().of(kSlowUploadWaits) != moves) {
       *has_uploaded = true;
       break;
     }
