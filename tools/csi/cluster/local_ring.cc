@@ -1,6 +1,7 @@
 #include "tools/csi/cluster/local_ring.h"
 
 #include <algorithm>
+#include <set>
 
 #include "proto/rpc/endpoint.h"
 #include "proto/rpc/os/asio_runtime.h"
@@ -15,8 +16,9 @@ namespace chordfs::csi {
 namespace {
 constexpr std::uint32_t kNodeTokenSeconds = 300;
 
-/// A pod that only fails its readiness probe does not count, or the survivors would excuse each other.
-bool is_pod_down(const boost::json::value& pod) {
+/// A pod that only fails its readiness probe does not count while its node answers, or the survivors would excuse each
+/// other.
+bool is_pod_down(const boost::json::value& pod, const std::set<std::string>& silent_hosts) {
   const auto has = [&](std::string_view pointer, const boost::json::object& wanted) {
     boost::system::error_code missing;
     const auto* list = pod.find_pointer(pointer, missing);
@@ -28,17 +30,19 @@ bool is_pod_down(const boost::json::value& pod) {
            });
   };
   // Only the control plane marks a pod whose containers are ready, when its kubelet is silent.
-  const bool has_lost_kubelet = has("/status/conditions", {{"type", "ContainersReady"}, {"status", "True"}}) &&
-                                has("/status/conditions", {{"type", "Ready"}, {"status", "False"}});
-  return has_lost_kubelet || !string_at(pod, "/metadata/deletionTimestamp").empty() ||
+  const bool has_lost_kubelet = has("/status/conditions", {{"type", "ContainersReady"}, {"status", "True"}});
+  const bool is_silent = silent_hosts.contains(string_at(pod, "/status/hostIP"));
+  return ((has_lost_kubelet || is_silent) && has("/status/conditions", {{"type", "Ready"}, {"status", "False"}})) ||
+         !string_at(pod, "/metadata/deletionTimestamp").empty() ||
          !has("/status/containerStatuses", {{"name", "node"}, {"started", true}});
 }
 
-bool has_pod_down() {
+bool has_pod_down(const std::set<std::string>& silent_hosts) {
   const auto pods =
       get_object("/api/v1/namespaces/" + own_namespace() +
                  "/pods?labelSelector=app.kubernetes.io/name%3Dchordfs,app.kubernetes.io/component%3Dstorage");
-  return pods && std::ranges::any_of(pods->at("items").as_array(), is_pod_down);
+  return pods && std::ranges::any_of(pods->at("items").as_array(),
+                                     [&](const auto& pod) { return is_pod_down(pod, silent_hosts); });
 }
 
 template <class T, class Work>
@@ -68,11 +72,13 @@ Result<void> check_ready(const std::string& via) {
     CO_TRY(const auto status, co_await cli::ask_status(ring.client, parse_endpoints(via)->front(), {}));
     CO_TRY(const auto health, co_await look_at_health(ring.client));
     const auto own = endpoint_of(status.peer());
-    const bool has_silent_node = !std::ranges::all_of(health.nodes, &NodeHealth::answers);
+    std::set<std::string> silent_hosts;
+    for (const auto& node : health.nodes)
+      if (!node.answers) silent_hosts.insert(node.at.host);
     for (const auto& node : health.nodes) {
       const auto advice = cli::advice_on(health, {node});
       if (std::ranges::count(advice.waited_for, own) > 0 ||
-          (node.at == own && !advice.may() && has_silent_node && !has_pod_down()))
+          (node.at == own && !advice.may() && !silent_hosts.empty() && !has_pod_down(silent_hosts)))
         co_return Error{Errc::unavailable, cli::advice_text(health, {node}, advice)};
     }
     co_return Result<void>();

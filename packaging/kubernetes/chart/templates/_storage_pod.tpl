@@ -61,8 +61,7 @@ spec:
         failureThreshold: 100000000
       readinessProbe:
         exec: {command: [chordfs-csi, probe-storage, --via, "127.0.0.1:{{ $port }}"]}
-        {{- /* Each probe asks all nodes. */}}
-        periodSeconds: {{ gt $count 10 | ternary 30 5 }}
+        periodSeconds: {{ int $storage.probeSeconds }}
         timeoutSeconds: 60
         failureThreshold: 2
       terminationMessagePolicy: FallbackToLogsOnError
