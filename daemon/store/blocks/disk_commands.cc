@@ -60,7 +60,12 @@ awaitable<Result<void>> Disks::activate(BlockDisk& disk, BlockDisk::Opens what) 
   // The record is durable before the marker, so that a crash leaves no disk that seems to be another node's.
   disk.record().set_is_pending(disk.is_forgotten());
   CO_TRY_VOID(co_await save());
-  CO_TRY_VOID(co_await disk.open(what, owner_));
+  if (const auto opened = co_await disk.open(what, owner_); !opened) {
+    // Otherwise the next start would complete a command that has failed.
+    disk.record().set_is_pending(false);
+    std::ignore = co_await save();
+    co_return opened.error();
+  }
   set_active(disk);
   CO_TRY_VOID(co_await save());
   changed_();
