@@ -437,14 +437,14 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
     }
     switch (then) {
       case ArcCall::Then::answered:
+        if (const auto outage = outages_.answered(arc, runtime_.now()); outage && hooks_.timeout() > 0s)
+          spdlog::info("the ring answers again after {} s", *outage / 1s);
         if (probe && reply) {
           REACHED("leader is found before a block is sent");
           probed = asked.node;
           call.again(std::move(asked.node));
           break;
         }
-        if (const auto outage = outages_.answered(arc, runtime_.now()); outage && hooks_.timeout() > 0s)
-          spdlog::info("the ring answers again after {} s", *outage / 1s);
         if (reply && guess && asked.node == guess->at && !call.looked_up()) count_guess();
         co_return answered(std::move(reply));
       case ArcCall::Then::same_node:
