@@ -194,34 +194,44 @@ class RollBack {
     co_return data;
   }
 
-  awaitable<Result<void>> copy_contents(const Opened& from, const Opened& to) {
-    CO_TRY(const auto data, co_await data_of(from.attr));
-    // The first bytes of a file without extents go into its inode, where holes count in quotas. A byte beyond the end
-    // gives the copy an extent until it is truncated.
-    if (std::ranges::any_of(data.all(), [](auto range) { return range.from > 0 && range.from < kInlineBytesMax; })) {
-      const auto beyond = std::max<std::uint64_t>(from.attr.size(), kInlineBytesMax);
-      CO_TRY_VOID(co_await files_.write(to.handle, beyond, Bytes::take(std::string(1, '\0'))));
-      CO_TRY_VOID(co_await files_.flush(to.handle));
-    }
-    for (const auto [begin, end] : data.all()) {
-      for (auto at = begin; at < end;) {
-        auto copied = co_await files_.copy(from.handle, at, to.handle, at, end - at);
-        if (copied.code() == Errc::not_supported) {
-          CO_TRY(auto bytes,
-                 co_await files_.read(from.handle, at, std::min<std::uint64_t>(end - at, kCopiedPieceBytes)));
-          copied = bytes.size();
-          CO_TRY_VOID(co_await files_.write(to.handle, at, std::move(bytes)));
-        }
-        CO_TRY_VOID(copied);
-        if (*copied == 0) co_return Error{Errc::io_error, "the file in the snapshot is shorter than its recorded size"};
-        at += *copied;
+  awaitable<Result<void>> copy_range(const Opened& from, const Opened& to, std::uint64_t at, std::uint64_t end) {
+    while (at < end) {
+      auto copied = co_await files_.copy(from.handle, at, to.handle, at, end - at);
+      if (copied.code() == Errc::not_supported) {
+        CO_TRY(auto bytes, co_await files_.read(from.handle, at, std::min<std::uint64_t>(end - at, kCopiedPieceBytes)));
+        copied = bytes.size();
+        CO_TRY_VOID(co_await files_.write(to.handle, at, std::move(bytes)));
       }
+      CO_TRY_VOID(copied);
+      if (*copied == 0) co_return Error{Errc::io_error, "the file in the snapshot is shorter than its recorded size"};
+      at += *copied;
     }
+    co_return Result<void>();
+  }
+
+  awaitable<Result<void>> flush_and_set_size(const Opened& to, std::uint64_t bytes) {
     CO_TRY_VOID(co_await files_.flush(to.handle));
     SetAttributes size;
-    size.size = from.attr.size();
+    size.size = bytes;
     CO_TRY_VOID(co_await files_.set_attributes(to.attr.ino(), size));
     co_return Result<void>();
+  }
+
+  awaitable<Result<void>> copy_contents(const Opened& from, const Opened& to) {
+    CO_TRY(const auto data, co_await data_of(from.attr));
+    // The first bytes of a file without extents go into its inode, where holes count in quotas. So a byte further on
+    // gives the copy an extent, and goes when one byte of the data has its own: the quota may have no room to spare.
+    const auto& ranges = data.all();
+    const auto early =
+        std::ranges::find_if(ranges, [](auto range) { return range.from > 0 && range.from < kInlineBytesMax; });
+    if (early != ranges.end()) {
+      CO_TRY_VOID(co_await files_.write(to.handle, kInlineBytesMax, Bytes::take(std::string(1, '\0'))));
+      CO_TRY_VOID(co_await files_.flush(to.handle));
+      CO_TRY_VOID(co_await copy_range(from, to, early->from, early->from + 1));
+      CO_TRY_VOID(co_await flush_and_set_size(to, early->from + 1));
+    }
+    for (const auto [begin, end] : ranges) CO_TRY_VOID(co_await copy_range(from, to, begin, end));
+    co_return co_await flush_and_set_size(to, from.attr.size());
   }
 
   awaitable<Result<void>> restore_attributes(wire::Attr then, Ino ino) {
