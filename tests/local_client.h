@@ -89,8 +89,6 @@ class LocalClient : public Client {
   void keep_facts(std::function<void(const SessionFacts&)>) override {}
   void resume(const SessionFacts&, std::uint64_t generation) override { number_blocks_for(generation); }
   void expect_again(std::uint64_t) override {}
-  std::uint64_t reserve_seq() override { return 1; }
-  void release_seq(std::uint64_t) override {}
   bool is_session_sure() const override { return true; }
   void lease(LeaseHolder&) override {}
   bool leases() const override { return false; }

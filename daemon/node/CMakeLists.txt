@@ -25,6 +25,6 @@ chordfs_library(chordfs_node
     shared/chores.cc shared/delete_blocks.cc shared/propose.cc shared/ring_clock.cc shared/settings_watch.cc shared/soft_state.cc
     snapshots/change_filter.cc snapshots/cut_gate.cc snapshots/live_cuts.cc snapshots/pin_finder.cc
     snapshots/snapshot_taker.cc snapshots/trimmer.cc
-    transactions/partition_repair.cc transactions/redo.cc transactions/splitter.cc transactions/transactions.cc
+    transactions/partition_repair.cc transactions/splitter.cc transactions/transactions.cc
   DEPENDS chordfs_arc chordfs_client chordfs_order chordfs_overview chordfs_planner chordfs_ring chordfs_snapshots
     chordfs_tree)

@@ -123,7 +123,7 @@ struct Sending {
   std::function<void()> in_vain = {};
   /// Hears the transaction's number before any node does.
   std::function<void(std::uint64_t seq)> numbered = {};
-  /// Not 0: it has this number already (Client::expect_again, Client::reserve_seq).
+  /// Not 0: an earlier process has sent it under this number (Client::expect_again).
   std::uint64_t seq = 0;
   /// In a relaxed ring an error from this function keeps the transaction from being sent. It is asked again after a
   /// Rollback, which may have taken what the transaction builds on.
@@ -206,10 +206,6 @@ class Client {
   /// The crashed process has sent a transaction under this number, so arcs must keep its answer until it is sent again.
   /// Call this for all such numbers before anything is sent.
   virtual void expect_again(std::uint64_t seq) = 0;
-  /// Returns the number for a transaction that is to be sent later, or else to be given to release_seq().
-  virtual std::uint64_t reserve_seq() = 0;
-  /// No transaction will be sent under this reserved or expected number any more.
-  virtual void release_seq(std::uint64_t seq) = 0;
   /// Asks the ring if the session has not been renewed for kSessionSureFor, because this process may have been
   /// suspended for longer than a session lives. The error session_closed means that it has expired, and with it every
   /// lock.

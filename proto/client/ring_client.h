@@ -74,8 +74,6 @@ class RingClient : public Client {
   void keep_facts(std::function<void(const SessionFacts&)> keep) override { session_.keep_facts(std::move(keep)); }
   void resume(const SessionFacts& facts, std::uint64_t generation) override;
   void expect_again(std::uint64_t seq) override { session_.expect_again(seq); }
-  std::uint64_t reserve_seq() override { return session_.reserve_seq(); }
-  void release_seq(std::uint64_t seq) override { session_.release_seq(seq); }
   awaitable<Result<void>> confirm_session() override { return session_.confirm_session(); }
   bool is_session_sure() const override { return session_.is_sure(); }
   std::uint64_t session_lapses() const override { return session_.lapses(); }

@@ -47,8 +47,6 @@ class SessionClient {
   void facts_changed();
   void resume(const SessionFacts& facts, std::uint64_t generation);
   void expect_again(std::uint64_t seq) { outstanding_.insert(seq); }
-  std::uint64_t reserve_seq() { return *outstanding_.insert(take_seq()).first; }
-  void release_seq(std::uint64_t seq) { outstanding_.erase(seq); }
 
   awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how);
   awaitable<Result<void>> finish_cancelled();

@@ -7,6 +7,5 @@ chordfs_library(chordfs_tree
     names/delegation.cc names/inode_names.cc names/partitions.cc names/replay.cc
     records/history.cc records/keys.cc records/locks.cc records/overlay.cc records/seldom.cc records/shares.cc
     records/session_headers.cc records/state.cc
-    steps/data_steps.cc steps/inode_steps.cc steps/partition_steps.cc steps/redo_records.cc steps/steps.cc
-    steps/transactions.cc
+    steps/data_steps.cc steps/inode_steps.cc steps/partition_steps.cc steps/steps.cc steps/transactions.cc
   DEPENDS chordfs_state chordfs_wire)

@@ -26,7 +26,6 @@
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/locks.h"
 #include "proto/tree/records/outcome.h"
-#include "proto/tree/steps/redo_records.h"
 #include "proto/tree/steps/transactions.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/posix/names.h"
@@ -464,12 +463,6 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
       return answer;
     case wire::Query::kTransactionState:
       return state_of_transaction(own_arc, records, query.transaction_state());
-    case wire::Query::kListRedo:
-      return list_redo(records);
-    case wire::Query::kGetRedo:
-      return get_redo(records, query.get_redo());
-    case wire::Query::kCheckRedo:
-      return check_redo(own_arc, records, query.check_redo());
     case wire::Query::kListOutbox:
       list_outbox(records, query.list_outbox(), answer);
       return answer;

@@ -8,7 +8,6 @@
 #include "proto/tree/records/history.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/shares.h"
-#include "proto/tree/steps/redo_records.h"
 #include "proto/wire/block_id.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/placement_table.h"
@@ -146,8 +145,6 @@ bool is_record(std::string_view key, std::string_view value) {
       return rest == kNumber && is<wire::QueryAnswer::Coordinated>(value);
     case 'R':
       return rest == kArc + kNumber && is_prepared(value);
-    case 'Z':
-      return is_redo_record(key, value);
     case 'K':
       return is_key_record(key, value);
     case 'L':

@@ -21,7 +21,6 @@
 #include "proto/tree/record_format.h"
 #include "proto/tree/records/history.h"
 #include "proto/tree/records/outcome.h"
-#include "proto/tree/steps/redo_records.h"
 #include "proto/tree/steps/steps.h"
 #include "proto/tree/steps/transactions.h"
 #include "proto/wire/limits.h"
@@ -42,35 +41,19 @@ wire::Answer run_part(const Moment& moment, MutableRecords& records, const wire:
   State state(moment.own_arc, records, moment.now);
   StepRunner runner(state, Locks::foreign, session);
   const bool owners = supports(state.level(), feature::kDelegations);
-  const bool takes_groups = supports(state.level(), feature::kBatchGroups);
-  wire::Answer answer;
-  if (part.replay() && supports(state.level(), feature::kReplay)) {
+  if (part.replay() && supports(state.level(), feature::kReplay))
     runner.check_for_conflicts();
-  } else if (auto outcome = owners ? runner.check_owned(part.owned()) : Outcome(); !outcome) {
-    // The rest of the group may have happened, and its mount may not live to ask for a replay.
-    if (!takes_groups || part.group() == 0) return outcome.error();
-    runner.check_for_conflicts();
-    answer.set_was_replayed(true);
-  }
+  else if (auto outcome = owners ? runner.check_owned(part.owned()) : Outcome(); !outcome)
+    return outcome.error();
   const bool behind = owners && part.quiet();
   if (auto outcome = runner.run(part.steps(), behind ? kStepsBehindMax : kStepsPerPartMax); !outcome)
     return outcome.error();
-  answer.set_takes_groups(behind && takes_groups);
+  wire::Answer answer;
   if (behind)
     runner.describe_places(answer);
   else
     runner.describe(part.steps(), answer);
   std::move(state).commit(records);
-  return answer;
-}
-
-wire::Answer execute(const Moment& moment, MutableRecords& records, const wire::Operation& operation) {
-  const auto& part = operation.execute();
-  const bool has_siblings = !part.siblings().empty() && supports(level_of(records), feature::kBatchGroups);
-  if (auto outcome = has_siblings ? check_siblings(moment.own_arc, operation) : Outcome(); !outcome)
-    return outcome.error();
-  auto answer = run_part(moment, records, part, operation.identity().session());
-  if (has_siblings && answer.error() == 0) put_redo_records(records, operation);
   return answer;
 }
 
@@ -100,7 +83,7 @@ wire::Answer apply_once(const Moment& moment, MutableRecords& records, const wir
       return *std::move(answer);
     }
   auto answer = operation.has_decide() ? decide(moment, records, operation.decide(), operation.identity().session())
-                                       : execute(moment, records, operation);
+                                       : run_part(moment, records, operation.execute(), operation.identity().session());
   if (identity && is_final(answer)) remember(records, *identity, as_stored(records, operation, answer));
   return answer;
 }
@@ -126,8 +109,6 @@ wire::Answer raise_level(MutableRecords& records, std::uint32_t level) {
 
 /// The kinds of operations that the first level does not know.
 wire::Answer apply_newer(const Moment& moment, MutableRecords& records, const wire::Operation& operation) {
-  if (operation.has_cut() && has_redo_records(records))
-    return refusal(Errc::busy, "the snapshot must wait for metadata changes in progress");
   if (operation.has_cut()) return make_cut(records, operation.cut());
   if (operation.has_trim()) return trim(moment.own_arc, records, operation.trim());
   return with_state(moment, records, [&](State& state) {
@@ -177,9 +158,6 @@ wire::Answer apply_operation(const Moment& moment, MutableRecords& records, cons
       return finish(moment, records, operation.finish());
     case wire::Operation::kForget:
       return forget(moment, records, operation.forget());
-    case wire::Operation::kForgetRedo:
-      if (!supports(level_of(records), feature::kBatchGroups)) break;
-      return forget_redo(records, operation.forget_redo());
     case wire::Operation::kOpenSession:
       return open_session(moment.own_arc, records, operation.open_session(), moment.now);
     case wire::Operation::kCloseSession:

@@ -71,9 +71,8 @@ inline constexpr Feature kAppendedMark{9};    ///< A file's attributes say wheth
 inline constexpr Feature kRosterPlacement{9};  ///< The roster alone decides where arcs are, and who is evicted.
 inline constexpr Feature kRingTime{9};         ///< One wrong clock ends nothing early.
 inline constexpr Feature kSessionEpochs{
-    9};                                    ///< Sessions after a recovery have higher numbers, whatever the clocks did.
-inline constexpr Feature kBatchGroups{9};  ///< One entry commits a mount's batches for several arcs.
-inline constexpr Feature kMirrorKeys{9};   ///< A mirror retires its own keys, and releases only its own failback.
+    9};                                   ///< Sessions after a recovery have higher numbers, whatever the clocks did.
+inline constexpr Feature kMirrorKeys{9};  ///< A mirror retires its own keys, and releases only its own failback.
 }  // namespace feature
 
 constexpr bool supports(std::uint32_t level, Feature feature) {

@@ -41,8 +41,6 @@ inline constexpr std::uint64_t kFileBytesMax = (std::uint64_t{1} << 63) - 1;
 inline constexpr int kStepsPerPartMax = 128;  ///< Of a transaction, in one arc.
 /// The same for what a mount has written behind (Part.quiet). A log entry costs as much as a hundred steps.
 inline constexpr int kStepsBehindMax = 1024;
-/// A group of batches spans at most so many arcs.
-inline constexpr int kArcsPerGroupMax = 32;
 /// A transaction's number: the term of the leader that gave it, then these many bits that count.
 inline constexpr int kTransactionBits = 40;
 

@@ -50,16 +50,10 @@ Role needed(const wire::Step& step) {
   return Role::rw;
 }
 
-Role needed(const wire::Part& part) {
-  auto role = part.siblings().empty() ? Role::ro : Role::rw;
-  for (const auto& step : part.steps()) role = std::max(role, needed(step));
-  for (const auto& sibling : part.siblings()) role = std::max(role, needed(sibling.part()));
-  return role;
-}
-
 Role needed(const wire::Transaction& transaction) {
   auto role = transaction.moved() == 0 ? Role::ro : Role::rw;
-  for (const auto& part : transaction.parts()) role = std::max(role, needed(part));
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps()) role = std::max(role, needed(step));
   return role;
 }
 
@@ -108,7 +102,6 @@ Role needed(const wire::Operation& operation) {
     case wire::Operation::kDecide:
     case wire::Operation::kFinish:
     case wire::Operation::kForget:
-    case wire::Operation::kForgetRedo:
     case wire::Operation::kFenceSession:
     case wire::Operation::kPurge:
     case wire::Operation::kClearOutbox:
@@ -161,9 +154,6 @@ Role needed(const wire::Query& query) {
       return Role::admin;
     case wire::Query::kListTransactions:
     case wire::Query::kTransactionState:
-    case wire::Query::kListRedo:
-    case wire::Query::kGetRedo:
-    case wire::Query::kCheckRedo:
     case wire::Query::kFillSplit:
     case wire::Query::kListRevoked:
     case wire::Query::kFindKey:

@@ -55,8 +55,6 @@ void ask_everything(const MemoryRecords& records) {
   wire::Query query;
   query.mutable_list_transactions();
   ask(records, query);
-  query.mutable_list_redo();
-  ask(records, query);
   query.mutable_list_outbox();
   ask(records, query);
   query.mutable_list_sessions();

@@ -32,7 +32,7 @@ bool revives(const wire::Step& step) {
 
 /// A recall waits for the mount's journal, so its changes must never wait behind a recall.
 bool is_from_journal(const wire::Part& part) {
-  return !part.owned().empty() || part.quiet() || part.replay() || part.group() != 0;
+  return !part.owned().empty() || part.quiet() || part.replay();
 }
 
 /// Returns the inode in whose queue the transaction waits before it is proposed, or 0.
@@ -46,14 +46,6 @@ std::uint64_t queued_inode(const wire::Transaction& transaction) {
 InodeQueue::Mode queue_mode(const wire::Part& part) {
   const auto goes_on = [](const wire::Step& step) { return step.commit().goes_on(); };
   return std::ranges::any_of(part.steps(), goes_on) ? InodeQueue::Mode::delegation : InodeQueue::Mode::change;
-}
-
-/// Another arc's leader sends a redo record on behalf of its mount.
-wire::TransactionRequest request_to_redo(wire::Operation record) {
-  wire::TransactionRequest request;
-  *request.mutable_identity() = std::move(*record.mutable_identity());
-  *request.mutable_transaction()->add_parts() = std::move(*record.mutable_execute());
-  return request;
 }
 
 bool unlinks_file(const wire::Step& step) {
@@ -73,7 +65,6 @@ TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, Setti
       locks_(runtime, arcs),
       leases_(runtime, arcs, client, session_table_, open_files_),
       transactions_(runtime, arcs, client, proposer()),
-      redo_(runtime, arcs, client, proposer()),
       news_(client, arcs, options.news),
       sessions_(runtime, arcs, client, chores_, session_table_, open_files_, locks_, settings, news_, proposer()),
       revoker_(runtime, arcs, sessions_, session_table_, settings, locks_, proposer()),
@@ -83,7 +74,7 @@ TreeService::TreeService(Runtime& runtime, Arcs& arcs, RingClient& client, Setti
       splitter_(runtime, arcs, client, options.entries_max, changer()),
       sums_(runtime, arcs, client, proposer()),
       name_walk_(runtime, arcs, client, proposer(), changer()),
-      gate_(runtime, arcs, leases_, flushes_, transactions_, redo_, std::bind_front(&TreeService::propose, this)),
+      gate_(runtime, arcs, leases_, flushes_, transactions_, std::bind_front(&TreeService::propose, this)),
       taker_(runtime, arcs, client, settings, clock),
       trimmer_(runtime, arcs, client, settings, trash_, options.trim_every, proposer()) {}
 
@@ -134,7 +125,6 @@ awaitable<void> TreeService::look_around(ArcNumber arc) {
 void TreeService::answer_lost(ArcNumber arc) {
   splitter_.look_at_all(arc);
   sums_.expect(arc);
-  redo_.expect(arc);
   trash_.look_at(arc);
   if (arc == 0) settings_.look();
 }
@@ -297,9 +287,8 @@ awaitable<Result<wire::Answer>> TreeService::change_when_recalled(wire::Transact
   const auto arc = transaction.parts(0).arc();
   Leases::Change change(leases_, arc, transaction.parts(0).steps());
   CO_TRY_VOID(co_await change.recall(changer));
-  const bool has_siblings = !transaction.parts(0).siblings().empty();
-  while ((has_siblings || !is_alone(transaction)) && gate_.holds_transactions()) co_await gate_.wait();
   if (!is_alone(transaction)) {
+    while (gate_.holds_transactions()) co_await gate_.wait();
     auto answer = co_await transactions_.run(std::move(transaction), std::move(identity));
     if (answer.code() == Errc::timed_out) change.unknown();
     co_return answer;
@@ -309,7 +298,6 @@ awaitable<Result<wire::Answer>> TreeService::change_when_recalled(wire::Transact
   *operation.mutable_execute() = std::move(*transaction.mutable_parts(0));
   const auto mark = leases_.mark(arc, changer.incarnation);
   const bool owned = !operation.execute().owned().empty();
-  const auto expected = redo_.expect_during(arc, has_siblings);
   auto answer = co_await propose(arc, std::move(operation), changer.within);
   if (answer && owned) answer->set_no_room(!arcs_.has_room(arc));
   if (answer.code() == Errc::timed_out) change.unknown();
@@ -368,7 +356,6 @@ awaitable<Result<wire::Answer>> TreeService::prepare(ArcNumber arc, wire::Operat
 awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Duration within) {
   auto arc = request.arc();
   auto& operation = *request.mutable_operation();
-  if (operation.execute().group() != 0) co_return co_await transaction(request_to_redo(std::move(operation)), within);
   operation.clear_identity();
   std::optional<wire::TxId> finished;
   switch (operation.kind_case()) {

@@ -1,6 +1,6 @@
 #pragma once
 // TreeService: answers what clients ask of arcs led here: transactions, queries, sessions, open files. What the leader
-// of an arc does without being asked is done by its parts: Transactions, Redo, SessionWatch, Outboxes, Splitter, Trash,
+// of an arc does without being asked is done by its parts: Transactions, SessionWatch, Outboxes, Splitter, Trash,
 // SumCarrier, NameWalk, SnapshotTaker, Trimmer.
 //
 // Owner: Node. Thread: the Runtime's.
@@ -34,7 +34,6 @@
 #include "daemon/node/snapshots/snapshot_taker.h"
 #include "daemon/node/snapshots/trimmer.h"
 #include "daemon/node/transactions/deadlines.h"
-#include "daemon/node/transactions/redo.h"
 #include "daemon/node/transactions/splitter.h"
 #include "daemon/node/transactions/transactions.h"
 #include "proto/client/ring_client.h"
@@ -186,7 +185,6 @@ class TreeService {
   InodeQueue queue_{runtime_};
   Deadlines deadlines_{runtime_};
   Transactions transactions_;
-  Redo redo_;
   LeaderNews news_;
   SessionWatch sessions_;
   LockRevoker revoker_;
@@ -203,8 +201,8 @@ class TreeService {
   SnapshotTaker taker_;
   Trimmer trimmer_;
   /// A job may use those before it, so they are stopped in reverse order.
-  const std::array<LeaderJob*, 12> jobs_{&news_,    &transactions_, &redo_, &splitter_,  &outboxes_, &sessions_,
-                                         &revoker_, &trash_,        &sums_, &name_walk_, &taker_,    &trimmer_};
+  const std::array<LeaderJob*, 11> jobs_{&news_,  &transactions_, &splitter_,  &outboxes_, &sessions_, &revoker_,
+                                         &trash_, &sums_,         &name_walk_, &taker_,    &trimmer_};
 };
 
 }  // namespace chordfs

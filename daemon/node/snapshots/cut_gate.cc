@@ -72,9 +72,7 @@ awaitable<Result<void>> CutGate::quiet(wire::CutRequest request) {
   const auto given_up = runtime_.now() + patience;
   until_ = runtime_.now() + std::min(10 * patience, kGateClosedMax);
   if (planted(Defect::cut_without_quiet)) co_return Result<void>();
-  // All arcs are counted, so that they drain at the same time.
-  const auto is_busy = [this](ArcNumber arc) { return !redo_.drain(arc) || !transactions_.is_quiet(arc); };
-  while (std::ranges::count_if(request.arcs(), is_busy) > 0) {
+  while (!std::ranges::all_of(request.arcs(), [this](ArcNumber arc) { return transactions_.is_quiet(arc); })) {
     if (runtime_.now() >= given_up && number_ == request.number()) open();
     if (!check_closed(request.number()))
       co_return Error{Errc::busy, "the snapshot must wait for metadata changes in progress"};

@@ -3,8 +3,7 @@
 // (snapshot_taker.h) has all leaders take each step before any takes the next:
 //
 // FLUSH    Mounts are asked to send what they have. Programs do not wait. The taker repeats this step after `busy`.
-// QUIET    No transaction or group of batches begins to span arcs, and those that have begun are finished. So none
-//          straddles the cut.
+// QUIET    No transaction over several arcs begins, and those that have begun are finished. So none straddles the cut.
 // CUT      Each arc logs the cut. From just before, no answer leaves the node. So no program hears of anything after
 //          the cut before all arcs have it, and nothing before the cut can rest on something after it.
 // RELEASE  Answers leave. The cut counts if the node has held them all the while, and a majority says that it still
@@ -21,7 +20,6 @@
 #include "daemon/node/sessions/leases.h"
 #include "daemon/node/sessions/shared_flushes.h"
 #include "daemon/node/shared/propose.h"
-#include "daemon/node/transactions/redo.h"
 #include "daemon/node/transactions/transactions.h"
 
 namespace chordfs {
@@ -34,14 +32,13 @@ class CutGate {
  public:
   using ProposeWithin = std::function<awaitable<Result<wire::Answer>>(ArcNumber, wire::Operation, Duration)>;
 
-  CutGate(Runtime& runtime, Arcs& arcs, Leases& leases, SharedFlushes& flushes, Transactions& transactions, Redo& redo,
+  CutGate(Runtime& runtime, Arcs& arcs, Leases& leases, SharedFlushes& flushes, Transactions& transactions,
           ProposeWithin propose)
       : runtime_(runtime),
         arcs_(arcs),
         leases_(leases),
         flushes_(flushes),
         transactions_(transactions),
-        redo_(redo),
         propose_(std::move(propose)) {}
 
   awaitable<Result<void>> take_step(wire::CutRequest request);
@@ -64,7 +61,6 @@ class CutGate {
   Leases& leases_;
   SharedFlushes& flushes_;
   Transactions& transactions_;
-  Redo& redo_;
   const ProposeWithin propose_;
   std::uint64_t number_ = 0;  ///< Of the last attempt.
   std::vector<std::pair<ArcNumber, std::uint64_t>> terms_;

@@ -22,8 +22,6 @@ class ForwardingClient : public Client {
     client_.resume(facts, generation);
   }
   void expect_again(std::uint64_t seq) override { client_.expect_again(seq); }
-  std::uint64_t reserve_seq() override { return client_.reserve_seq(); }
-  void release_seq(std::uint64_t seq) override { client_.release_seq(seq); }
   awaitable<Result<void>> confirm_session() override { return client_.confirm_session(); }
   bool is_session_sure() const override { return client_.is_session_sure(); }
   awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override {

@@ -1,6 +1,6 @@
 chordfs_test(tree_test
   SOURCES keys_test.cc members_test.cc overlay_test.cc entry_steps_test.cc inode_steps_test.cc data_steps_test.cc file_locks_test.cc writers_test.cc
-          flags_test.cc redo_test.cc session_test.cc transaction_test.cc query_test.cc garbage_test.cc partition_test.cc
+          flags_test.cc session_test.cc transaction_test.cc query_test.cc garbage_test.cc partition_test.cc
           housekeeping_test.cc record_format_test.cc scans_test.cc world.cc contents_test.cc seldom_test.cc
           named_world.cc trash_test.cc sums_test.cc claims_test.cc
           snapshots/catalog_test.cc snapshots/cuts_test.cc snapshots/history_test.cc

@@ -89,7 +89,6 @@ const std::map<std::string, Role> kTable = {
     {"operation/decide", Role::node},
     {"operation/finish", Role::node},
     {"operation/forget", Role::node},
-    {"operation/forget_redo", Role::node},
     {"operation/open_session", Role::ro},
     {"operation/close_session", Role::ro},
     {"operation/fence_session", Role::node},
@@ -121,9 +120,6 @@ const std::map<std::string, Role> kTable = {
     {"query/read_delegated", Role::ro},
     {"query/list_transactions", Role::node},
     {"query/transaction_state", Role::node},
-    {"query/list_redo", Role::node},
-    {"query/get_redo", Role::node},
-    {"query/check_redo", Role::node},
     {"query/list_outbox", Role::ro},  // A mount looks which removed files its kernel still refers to.
     {"query/list_sessions", Role::admin},
     {"query/session_state", Role::ro},
@@ -208,14 +204,6 @@ TEST(Rights, EachKindStandsInTheTable) {
     EXPECT_EQ(name_of(needed(request)), name_of(row->second)) << name;
   }
   for (const auto& [name, role] : kTable) EXPECT_TRUE(kinds.all().contains(name)) << name << " is no request";
-}
-
-TEST(Rights, ABatchNeedsTheRightsOfItsSiblings) {
-  wire::Request request;
-  auto& sibling = *request.mutable_transaction()->mutable_transaction()->add_parts()->add_siblings();
-  EXPECT_EQ(needed(request), Role::rw);
-  sibling.mutable_part()->add_steps()->mutable_set_quota();
-  EXPECT_EQ(needed(request), Role::admin);
 }
 
 TEST(Rights, AReaderMayAskWhichBlocksAreNamed) {

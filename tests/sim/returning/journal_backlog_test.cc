@@ -33,10 +33,10 @@ TEST(JournalBacklog, StaysShortWhileAProgramAlternatesBetweenSlowArcs) {
 TEST(JournalBacklog, CountsBatchesThatAreFullByTheirBytes) {
   fs::Backlog backlog;
   for (std::uint64_t position = 1; position <= 3; ++position) {
-    EXPECT_FALSE(backlog.is_full({}, 0));
-    backlog.add({}, position, {.steps = 1, .bytes = fs::kBatchBytesMax});
+    EXPECT_FALSE(backlog.is_full(0, 0));
+    backlog.add(0, position, {.steps = 1, .bytes = fs::kBatchBytesMax});
   }
-  EXPECT_TRUE(backlog.is_full({}, 0));
+  EXPECT_TRUE(backlog.is_full(0, 0));
 }
 
 }  // namespace

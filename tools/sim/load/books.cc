@@ -52,21 +52,18 @@ awaitable<Result<std::string>> left_over(Client& client, const FoundTree& found,
   for (const auto& [ino, node] : found.nodes) ++named[client.arc_of_ino(ino)];
   std::string left;
   for (ArcNumber arc = 0; arc < client.arcs().count(); ++arc) {
-    wire::Query transactions, redo, outbox, usage, sessions;
-    redo.mutable_list_redo();
+    wire::Query transactions, outbox, usage, sessions;
     transactions.mutable_list_transactions();
     outbox.mutable_list_outbox()->set_entries_max(100);
     usage.mutable_arc_usage();
     sessions.mutable_list_sessions();
     CO_TRY(auto under_way, co_await client.query(arc, std::move(transactions)));
-    CO_TRY(const auto groups, co_await client.query(arc, std::move(redo)));
     CO_TRY(auto chores, co_await client.query(arc, std::move(outbox)));
     CO_TRY(auto inodes, co_await client.query(arc, std::move(usage)));
     CO_TRY(auto open, co_await client.query(arc, std::move(sessions)));
     if (under_way.coordinated_size() > 0)
       left += fmt::format(" arc {}: {} transactions", arc, under_way.coordinated_size());
     if (under_way.intents_size() > 0) left += fmt::format(" arc {}: {} intents", arc, under_way.intents_size());
-    if (groups.redo_keys_size() > 0) left += fmt::format(" arc {}: {} redo records", arc, groups.redo_keys_size());
     if (chores.outbox_size() > 0)
       left += fmt::format(" arc {}: {} orphans or blocks to delete", arc, chores.outbox_size());
     // Those of other arcs' sessions are fenced when somebody looks again; those opened here must be closed.

@@ -6,16 +6,11 @@
 // programs pause. The arc that has used the least time goes next, so a light user does not wait for a whole round.
 // Nobody waits here unless the journal has been full.
 //
-// One program cannot keep a mount busy, so a few arcs share a turn, and their changes leave as a group. A group needs
-// two commits, during which the turns must go to other arcs: so at most a third of them share one.
-//
 // Owner: Journal. Thread: the Runtime's.
 
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
-#include <vector>
 
 #include "fuse/fs/core/delegation/backlog.h"
 #include "proto/base/task.h"
@@ -26,9 +21,8 @@ namespace chordfs::fs {
 class ArcScheduler {
  public:
   /// A stalled arc is outside the journal's order, so it needs no turn and keeps none.
-  ArcScheduler(Runtime& runtime, const Backlog& backlog, const std::set<ArcNumber>& grouping_arcs,
-               std::function<bool(ArcNumber)> is_stalled)
-      : runtime_(runtime), backlog_(backlog), grouping_arcs_(grouping_arcs), is_stalled_(std::move(is_stalled)) {}
+  ArcScheduler(Runtime& runtime, const Backlog& backlog, std::function<bool(ArcNumber)> is_stalled)
+      : runtime_(runtime), backlog_(backlog), is_stalled_(std::move(is_stalled)) {}
   ~ArcScheduler();
   ArcScheduler(const ArcScheduler&) = delete;
   ArcScheduler& operator=(const ArcScheduler&) = delete;
@@ -42,11 +36,7 @@ class ArcScheduler {
     add_caller(arc);
     return AtEnd([this, arc] { remove_caller(arc); });
   }
-  bool has_turn(ArcNumber arc) const { return !turn_ || is_in_turn(arc) || is_stalled_(arc); }
-  /// Returns true if the arc shares the present turn with others.
-  bool is_shared(ArcNumber arc) const;
-  /// Such a change would cut a group in two, so the arc gets its next turn alone.
-  void note_awaited(ArcNumber arc);
+  bool has_turn(ArcNumber arc) const { return !turn_ || turn_->arc == arc || is_stalled_(arc); }
   /// Returns when the turn has changed, or after `limit`.
   awaitable<void> wait_for_turn(ArcNumber arc, Duration limit);
   /// The rest of a slice would need a commit of its own, so a turn that is half over ends with its batch.
@@ -56,19 +46,13 @@ class ArcScheduler {
   struct Flow {
     int callers = 0;
     Duration virtual_time{};  ///< As in start-time fair queueing.
-    Time last_admitted{};
-    bool has_awaited = false, needs_own_turn = false;
   };
   struct Turn {
-    std::set<ArcNumber> arcs;
+    ArcNumber arc = 0;
     std::optional<Time> first_admitted = {};
+    Time last_admitted{};
   };
 
-  bool is_in_turn(ArcNumber arc) const { return turn_ && turn_->arcs.contains(arc); }
-  bool may_share(ArcNumber arc) const { return grouping_arcs_.contains(arc) && !flows_.at(arc).needs_own_turn; }
-  /// Returns the arcs that wait for a turn, in the order in which they are to get it.
-  std::vector<ArcNumber> waiting_arcs() const;
-  void next_turn(const std::vector<ArcNumber>& waiting);
   void add_caller(ArcNumber arc);
   void remove_caller(ArcNumber arc);
   void note_admitted(ArcNumber arc);
@@ -78,11 +62,9 @@ class ArcScheduler {
 
   Runtime& runtime_;
   const Backlog& backlog_;
-  const std::set<ArcNumber>& grouping_arcs_;
   const std::function<bool(ArcNumber)> is_stalled_;
   std::map<ArcNumber, Flow> flows_;
   std::optional<Turn> turn_;
-  std::set<ArcNumber> last_group_;  ///< These shared the previous turn, and may still wait for their batches.
   Duration virtual_time_{};
   std::optional<Runtime::TimerId> timer_;
   Signal turn_changed_;

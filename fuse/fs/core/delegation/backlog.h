@@ -1,7 +1,6 @@
 #pragma once
 // The Backlog limits the journal to what the arcs take within kJournalAgeMax, by their measured speed. Batches leave
-// one at a time and each is for one arc, so a program that alternates between arcs needs a commit for every change. A
-// group of batches needs one commit too, and counts as one batch.
+// one at a time and each is for one arc, so a program that alternates between arcs needs a commit for every change.
 //
 // Pure. Owner: Journal. Thread: the Runtime's.
 
@@ -33,37 +32,25 @@ class Backlog {
     std::size_t bytes = 0;
   };
 
-  struct Lane {
-    ArcNumber arc = 0;
-    bool may_group = false;
-  };
-
   /// Returns true if a change for this arc would wait too long, behind so many bytes.
-  bool is_full(Lane lane, std::size_t bytes) const {
+  bool is_full(ArcNumber arc, std::size_t bytes) const {
     // One batch is in flight while the next fills.
     const auto batches_max = std::max<std::int64_t>(2, kJournalAgeMax / commit_time_);
-    return std::ssize(batches_) + (fits_last(lane) ? 0 : 1) > batches_max ||
+    return std::ssize(batches_) + (fits_last(arc) ? 0 : 1) > batches_max ||
            bytes >= std::min(bytes_max_, kJournalBytesMax);
   }
 
-  void add(Lane lane, std::uint64_t position, Size size) {
-    if (!fits_last(lane) || batches_.back().size.bytes + size.bytes > kBatchBytesMax)
-      batches_.push_back({.lane = lane, .first = position});
+  void add(ArcNumber arc, std::uint64_t position, Size size) {
+    if (!fits_last(arc) || batches_.back().size.bytes + size.bytes > kBatchBytesMax) batches_.push_back({arc});
     batches_.back().last = position;
     batches_.back().size.steps += size.steps;
     batches_.back().size.bytes += size.bytes;
   }
   /// The changes up to this position are in flight.
   void note_sending(std::uint64_t position) { sending_ = std::max(sending_, position); }
-  /// The arc's changes up to this position hold up no others any more, nor does any change before `oldest`.
-  void remove(ArcNumber arc, std::uint64_t position, std::uint64_t oldest) {
-    std::erase_if(batches_, [&](const Batch& batch) {
-      return batch.last < oldest || (!batch.lane.may_group && batch.lane.arc == arc && batch.last <= position);
-    });
-  }
-  /// Returns true if further changes can join the group of the one at this position.
-  bool is_group_open(std::uint64_t position) const {
-    return fits_last({.may_group = true}) && batches_.back().lane.may_group && batches_.back().first <= position;
+  /// The arc's changes up to this position hold up no others any more.
+  void remove(ArcNumber arc, std::uint64_t position) {
+    std::erase_if(batches_, [&](const Batch& batch) { return batch.arc == arc && batch.last <= position; });
   }
 
   Duration commit_time() const { return commit_time_; }
@@ -83,16 +70,14 @@ class Backlog {
   static constexpr std::size_t kBytesMin = 128U << 10;
 
   struct Batch {
-    Lane lane;
-    std::uint64_t first = 0, last = 0;
+    ArcNumber arc = 0;
+    std::uint64_t last = 0;
     Size size = {};
   };
 
-  bool fits_last(Lane lane) const {
-    if (batches_.empty()) return false;
-    const auto& last = batches_.back();
-    return (last.lane.may_group ? lane.may_group : last.lane.arc == lane.arc) && last.last > sending_ &&
-           last.size.steps < kStepsBehindMax;
+  bool fits_last(ArcNumber arc) const {
+    return !batches_.empty() && batches_.back().arc == arc && batches_.back().last > sending_ &&
+           batches_.back().size.steps < kStepsBehindMax;
   }
 
   std::deque<Batch> batches_;

@@ -128,7 +128,6 @@ void Journal::inherit() {
       change.members.push_back({static_cast<int>(member.steps()), change.transaction.parts(0).owned(),
                                 member.position(), change.members.empty() ? change.bytes : 0});
     change.memo = std::move(memo);
-    change.session = client_.last_session();
     if (change.seq != 0) client_.expect_again(change.seq);
     inherited_end_ = end_ = change.position;
     auto& queue = queues_[change.transaction.parts(0).arc()];
@@ -147,13 +146,7 @@ bool Journal::has_inherited() const {
 Journal::Position Journal::add(wire::Transaction change, const std::function<void()>& with_it,
                                std::shared_ptr<PendingBlocks> pending, bool is_awaited) {
   if (waiting_ == 0) lost_changes_.clear();
-  auto lane = lane_of(change.parts(0).arc());
-  // A redo record could not be withdrawn.
-  if (is_awaited) {
-    lane.may_group = false;
-    scheduler_.note_awaited(lane.arc);
-  }
-  auto& queue = queues_[lane.arc];
+  auto& queue = queues_[change.parts(0).arc()];
   auto& changes = queue.changes;
   const auto entry_bytes = change.ByteSizeLong();
   const auto bytes = entry_bytes + (pending ? pending->bytes() : 0);
@@ -161,8 +154,6 @@ Journal::Position Journal::add(wire::Transaction change, const std::function<voi
   changes.push_back({std::move(change), bytes, client_.runtime().now(), position});
   changes.back().pending = std::move(pending);
   changes.back().is_awaited = is_awaited;
-  changes.back().may_group = lane.may_group;
-  last_added_at_ = changes.back().since;
   {
     const Memos::Together together(memos_);
     write_memo(changes.back());
@@ -173,7 +164,7 @@ Journal::Position Journal::add(wire::Transaction change, const std::function<voi
   queue.bytes += bytes;
   const auto& part = changes.back().transaction.parts(0);
   note(part);
-  if (!queue.stalled) backlog_.add(lane, position, {part.steps_size(), entry_bytes});
+  if (!queue.stalled) backlog_.add(part.arc(), position, {part.steps_size(), entry_bytes});
   if (!queue.sending) dispatch();
   return position;
 }
@@ -255,12 +246,10 @@ bool Journal::is_full(ArcNumber arc) const {
   std::size_t bytes = 0;
   for (const auto& [number, queue] : queues_) {
     if (queue.changes.empty() || (queue.stalled && number != arc)) continue;
+    if (client_.runtime().now() - queue.changes.front().since >= kJournalAgeMax) return true;
     bytes += queue.bytes;
-    if (number == arc && begins_with_sibling(queue)) return true;
-    const auto* oldest = queue.first_unlogged();
-    if (oldest != nullptr && client_.runtime().now() - oldest->since >= kJournalAgeMax) return true;
   }
-  return backlog_.is_full(lane_of(arc), bytes);
+  return backlog_.is_full(arc, bytes);
 }
 
 awaitable<Result<void>> Journal::wait_for_room(ArcNumber arc) {
@@ -282,8 +271,7 @@ awaitable<Result<bool>> Journal::wait_in_line(ArcNumber arc, Time until) {
   while (!scheduler_.has_turn(arc) || is_full(arc)) {
     if (is_late()) co_return false;
     if (scheduler_.has_turn(arc))
-      CO_TRY_VOID(co_await wait_until(
-          {arc}, [&] { return !is_full(arc) || is_late(); }, poll));
+      CO_TRY_VOID(co_await wait_until({arc}, [&] { return !is_full(arc) || is_late(); }, poll));
     co_await scheduler_.wait_for_turn(arc, kHeldUpAfter);
   }
   co_return true;

@@ -7,8 +7,6 @@
 // unrelated work:
 // - An arc without a majority is *stalled*. Changes of other arcs overtake its own.
 // - A change that its arc refuses is lost with those that depend on it. The others are sent.
-// Changes of arcs that share a turn (arc_scheduler.h) leave as a *group*: one batch for each arc, which the first of
-// these arcs logs together (proto/tree/steps/redo_records.h). Then the others get theirs, beside later batches.
 // If the delegations were revoked while the mount was cut off, the changes are replayed: the arc then refuses only
 // those that conflict with another mount's.
 //
@@ -125,12 +123,8 @@ class Journal {
     bool is_awaited = false;  ///< In a batch, this holds for any member.
     bool has_withdrawn_steps = false;
     int splits_followed = 0;
-    bool may_group = false;
-    bool is_logged = false;     ///< Another arc has a redo record of it, so it holds up no other arc.
-    std::uint64_t session = 0;  ///< In a group, it was numbered in this one.
 
     Position first() const { return members.empty() ? position : members.front().position; }
-    std::uint64_t group() const { return transaction.parts(0).group(); }
   };
   /// A queue exists while its arc has changes or a request in flight.
   struct Queue {
@@ -144,12 +138,6 @@ class Journal {
     Position lost_until = 0;     ///< Changes up to here build on a rollback, and must not be sent.
 
     bool begins_with_lost() const { return !changes.empty() && changes.front().first() <= lost_until; }
-    bool begins_with_logged() const { return !changes.empty() && changes.front().is_logged; }
-    /// Returns the first change that no arc has, or null.
-    const Change* first_unlogged() const {
-      const std::size_t logged = begins_with_logged() ? 1 : 0;
-      return logged < changes.size() ? &changes[logged] : nullptr;
-    }
   };
 
   // These are in journal.cc.
@@ -166,14 +154,11 @@ class Journal {
   void check_invariants(ArcNumber arc) const;
 
   // These are in journal_sending.cc.
-  /// Returns the position of the oldest change that this arc's changes, or any, must not overtake.
-  Position barrier_for(std::optional<ArcNumber> arc) const;
+  /// Returns the position of the oldest change that this arc's changes must not overtake.
+  Position barrier_for(ArcNumber arc) const;
   void dispatch();
   awaitable<void> let_batch_fill(ArcNumber arc);
   awaitable<void> send(ArcNumber arc);
-  /// Makes the arc's first change a batch that is ready to leave. Returns the bytes that the ring takes with it.
-  awaitable<std::size_t> prepare_batch(ArcNumber arc);
-  void note_sent(ArcNumber arc, const wire::Answer& answer);
   /// Returns false while the change still waits for its blocks.
   bool settle_blocks(Queue& queue, Change& change);
   void batch_first(Queue& queue, Position barrier);
@@ -188,31 +173,14 @@ class Journal {
   void lose_rolled_back(ArcNumber arc);
   void note_lost(const Change& change, JournalLoss& loss);
 
-  // These are in journal_groups.cc.
-  Backlog::Lane lane_of(ArcNumber arc) const {
-    return {arc, grouping_arcs_.contains(arc) && scheduler_.is_shared(arc)};
-  }
-  /// Returns true if another arc logs the first batch, or will. A change behind that would wait for three commits.
-  bool begins_with_sibling(const Queue& queue) const;
-  /// Returns where the changes end that can form a group with the oldest one, which is for this arc.
-  Position end_of_group(ArcNumber arc);
-  /// Returns false if no other arc has changes for a group.
-  bool form_group(ArcNumber arc);
-  /// Returns the arcs whose first batches the first one of this arc has to carry.
-  std::vector<ArcNumber> siblings_of(ArcNumber arc) const;
-  wire::Transaction with_siblings(ArcNumber arc) const;
-  void leave_group(Change& change);
-
   Client& client_;
   TaskGroup& tasks_;
   Memos& memos_;
   const Hooks hooks_;
   Partitions partitions_{client_};  ///< Of the directories that were split before a replay.
   std::map<ArcNumber, Queue> queues_;
-  Backlog backlog_;       ///< It leaves out stalled arcs.
-  ArcSet grouping_arcs_;  ///< These have said that they take groups.
-  ArcScheduler scheduler_{client_.runtime(), backlog_, grouping_arcs_,
-                          [this](ArcNumber arc) { return is_stalled(arc); }};
+  Backlog backlog_;  ///< It leaves out stalled arcs.
+  ArcScheduler scheduler_{client_.runtime(), backlog_, [this](ArcNumber arc) { return is_stalled(arc); }};
   Position end_ = 0, inherited_end_ = 0;
   std::unordered_map<Ino, Position> about_;  ///< Each inode has the position of its last change here.
   Position about_from_ = 0;                  ///< Inodes that are missing there have this one.
@@ -220,7 +188,7 @@ class Journal {
   int waiting_ = 0;
   Signal progress_;
   Signal awaited_;  ///< A caller has begun to wait for the journal.
-  Time last_batch_at_ = Time::min(), last_added_at_{};
+  Time last_batch_at_ = Time::min();
 
   std::map<Position, Error> lost_changes_;  ///< These stay while a caller of committed() may ask for them.
 };

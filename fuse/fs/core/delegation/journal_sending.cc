@@ -90,97 +90,74 @@ class Dependencies {
 
 }  // namespace
 
-Journal::Position Journal::barrier_for(std::optional<ArcNumber> arc) const {
+Journal::Position Journal::barrier_for(ArcNumber arc) const {
   auto barrier = std::numeric_limits<Position>::max();
   for (const auto& [number, queue] : queues_)
-    if (const auto* change = queue.first_unlogged(); number != arc && !queue.stalled && change != nullptr)
-      barrier = std::min(barrier, change->first());
+    if (number != arc && !queue.stalled && !queue.changes.empty())
+      barrier = std::min(barrier, queue.changes.front().first());
   return barrier;
 }
 
 void Journal::dispatch() {
-  if (tasks_.stopping()) return;
-  const auto oldest = barrier_for(std::nullopt);
-  std::vector<ArcNumber> ready;
-  for (auto& [arc, queue] : queues_) {
-    if (queue.sending || queue.stalled || queue.changes.empty()) continue;
-    if (!queue.begins_with_logged() && queue.changes.front().first() != oldest) continue;
-    queue.sending = true;
-    ready.push_back(arc);
+  auto oldest = queues_.end();
+  for (auto queue = queues_.begin(); queue != queues_.end(); ++queue) {
+    const auto& changes = queue->second.changes;
+    if (queue->second.stalled || changes.empty()) continue;
+    if (oldest == queues_.end() || changes.front().first() < oldest->second.changes.front().first()) oldest = queue;
   }
-  // A sender may run at once, and erase queues.
-  for (const auto arc : ready) tasks_.spawn(kSenderTask, send(arc));
+  if (oldest == queues_.end() || tasks_.stopping() || std::exchange(oldest->second.sending, true)) return;
+  tasks_.spawn(kSenderTask, send(oldest->first));
 }
 
 awaitable<void> Journal::let_batch_fill(ArcNumber arc) {
   auto& runtime = client_.runtime();
-  const auto& changes = queues_.at(arc).changes;
   const auto is_batch_full = [&] {
     int steps = 0;
-    return std::ranges::any_of(changes, [&](const Change& change) {
+    return std::ranges::any_of(queues_.at(arc).changes, [&](const Change& change) {
       steps += change.transaction.parts(0).steps_size();
       return steps >= kStepsBehindMax;
     });
   };
-  while (waiting_ == 0) {
-    const bool is_group = backlog_.is_group_open(changes.front().first());
-    // A change of another arc ends the batch, so waiting would add nothing to it.
-    if (!is_group && (barrier_for(arc) <= end_ || is_batch_full())) break;
-    const auto idle_at = (is_group ? last_added_at_ : changes.back().since) + kJournalIdleAfter;
-    const auto until = std::min(last_batch_at_ + kBatchEvery, idle_at);
+  // A change of another arc ends the batch, so waiting would add nothing to it.
+  while (waiting_ == 0 && barrier_for(arc) > end_ && !is_batch_full()) {
+    const auto until = std::min(last_batch_at_ + kBatchEvery, queues_.at(arc).changes.back().since + kJournalIdleAfter);
     if (runtime.now() >= until) break;
     co_await awaited_.wait_for(runtime, until - runtime.now());
   }
   last_batch_at_ = runtime.now();
 }
 
-awaitable<std::size_t> Journal::prepare_batch(ArcNumber arc) {
-  auto& queue = queues_.at(arc);
-  auto& runtime = client_.runtime();
-  const auto& changes = queue.changes;
-  if (changes.front().group() != 0) co_return changes.front().bytes;
-  if (const auto pending = changes.front().pending; pending && !planted(Defect::commit_before_blocks))
-    co_await pending->wait();
-  co_await let_batch_fill(arc);
-  if (waiting_ == 0) hooks_.last_call();
-  while (runtime.now() < held_until_) co_await runtime.sleep(held_until_ - runtime.now());
-  const auto queued_bytes = [this] {
-    std::size_t bytes = 0;
-    for (const auto& [number, one] : queues_) bytes += one.bytes;
-    return bytes;
-  };
-  const auto bytes_with_blocks = queued_bytes();
-  if (!queue.begins_with_lost() && !form_group(arc)) batch_first(queue, barrier_for(arc));
-  auto bytes = changes.front().bytes + bytes_with_blocks - queued_bytes();
-  for (const auto sibling : siblings_of(arc)) bytes += queues_.at(sibling).changes.front().bytes;
-  backlog_.note_sending(changes.front().position);
-  if (changes.size() == 1) scheduler_.note_batch_sent(arc);
-  co_return bytes;
-}
-
 awaitable<void> Journal::send(ArcNumber arc) {
   auto& queue = queues_.at(arc);
   auto& runtime = client_.runtime();
   const AtEnd ended([this] { progress_.notify_all(); });
-  while (queue.begins_with_logged() || (!queue.changes.empty() && queue.changes.front().first() < barrier_for(arc))) {
+  while (!queue.changes.empty() && queue.changes.front().first() < barrier_for(arc)) {
     const auto begun = runtime.now();
-    const auto bytes = co_await prepare_batch(arc);
+    if (const auto pending = queue.changes.front().pending; pending && !planted(Defect::commit_before_blocks))
+      co_await pending->wait();
+    co_await let_batch_fill(arc);
+    if (waiting_ == 0) hooks_.last_call();
+    while (runtime.now() < held_until_) co_await runtime.sleep(held_until_ - runtime.now());
+    const auto bytes_with_blocks = queue.bytes;
+    if (!queue.begins_with_lost()) batch_first(queue, barrier_for(arc));
+    const auto bytes = queue.changes.front().bytes + bytes_with_blocks - queue.bytes;
     const auto sent_at = runtime.now();
+    backlog_.note_sending(queue.changes.front().position);
+    if (queue.changes.size() == 1) scheduler_.note_batch_sent(arc);
     const auto answer = co_await send_first(queue);
     queue.stalled = false;
     queue.timeouts = 0;
     if (answer) {
-      if (!queue.begins_with_logged()) {
-        backlog_.measure_commit(runtime.now() - sent_at);
-        backlog_.measure_transfer(bytes, runtime.now() - begun);
-      }
-      note_sent(arc, *answer);
+      REACHED_IF(queue.changes.front().transaction.parts(0).replay(), "journal is replayed");
+      backlog_.measure_commit(runtime.now() - sent_at);
+      backlog_.measure_transfer(bytes, runtime.now() - begun);
+      queue.bytes -= queue.changes.front().bytes;
+      queue.changes.pop_front();
+      if (answer->no_room()) hooks_.no_room();
     } else if (answer.code() == Errc::session_closed || answer.code() == Errc::cancelled) {
       lose_all(arc, answer.error());
     } else if (queue.begins_with_lost()) {
       lose_rolled_back(arc);
-    } else if (queue.changes.front().group() != 0) {
-      leave_group(queue.changes.front());
     } else if (answer.code() == Errc::overtaken && !queue.changes.front().transaction.parts(0).replay()) {
       replay_first(arc);
     } else if (queue.changes.front().members.empty()) {
@@ -188,27 +165,13 @@ awaitable<void> Journal::send(ArcNumber arc) {
     } else {
       split_first(queue);
     }
-    backlog_.remove(arc, sent(arc), barrier_for(std::nullopt));
+    backlog_.remove(arc, sent(arc));
     check_invariants(arc);
     progress_.notify_all();
-    dispatch();
   }
   queue.sending = false;
   if (queue.changes.empty()) queues_.erase(arc);
   dispatch();
-}
-
-void Journal::note_sent(ArcNumber arc, const wire::Answer& answer) {
-  auto& queue = queues_.at(arc);
-  REACHED_IF(queue.changes.front().transaction.parts(0).replay(), "journal is replayed");
-  REACHED_IF(answer.was_replayed(), "batch of a group is replayed");
-  for (const auto sibling : siblings_of(arc)) queues_.at(sibling).changes.front().is_logged = true;
-  // An arc of a relaxed ring could lose its redo records.
-  if (answer.takes_groups() && !client_.relaxed()) grouping_arcs_.insert(arc);
-  queue.bytes -= queue.changes.front().bytes;
-  queue.changes.pop_front();
-  if (answer.was_replayed()) hooks_.revoked(arc);
-  if (answer.no_room()) hooks_.no_room();
 }
 
 bool Journal::settle_blocks(Queue& queue, Change& change) {
@@ -255,7 +218,7 @@ void Journal::batch_first(Queue& queue, Position barrier) {
 void Journal::stall(Queue& queue) {
   queue.stalled = true;
   ++queue.timeouts;
-  backlog_.remove(queue.changes.front().transaction.parts(0).arc(), end_, barrier_for(std::nullopt));
+  backlog_.remove(queue.changes.front().transaction.parts(0).arc(), end_);
   progress_.notify_all();
   dispatch();
 }
@@ -276,30 +239,23 @@ awaitable<Result<wire::Answer>> Journal::send_first(Queue& queue) {
   }};
   for (std::optional<Time> refused_since;;) {
     const auto& first = queue.changes.front();
-    // Its redo record may be applied in the old session, and a new one would not know of that.
-    if (first.group() != 0 && first.session != client_.last_session())
-      co_return Error{Errc::session_closed, "the session has expired"};
     Sending how{.in_vain = [&] { stall(queue); },
                 .numbered = numbered,
                 .seq = first.seq,
                 .check = check,
                 .attempts = &queue.attempts,
                 .is_write_back = !first.is_awaited && !is_inherited(first.first())};
-    auto answer = co_await client_.send(first.splits_followed > 0 ? across_partitions(first.transaction, partitions_)
-                                                                  : with_siblings(first.transaction.parts(0).arc()),
-                                        std::move(how));
-    const bool is_grouped = first.group() != 0;
-    if (answer.code() == Errc::elsewhere && first.members.empty() && !is_grouped && co_await follow_split(queue)) {
+    auto answer = co_await client_.send(
+        first.splits_followed > 0 ? across_partitions(first.transaction, partitions_) : first.transaction,
+        std::move(how));
+    if (answer.code() == Errc::elsewhere && first.members.empty() && co_await follow_split(queue)) {
       numbered(0);
       continue;
     }
     if (answer && answer->error() != 0) co_return accepted(std::move(answer));
     if (answer.code() != Errc::disk_full && answer.code() != Errc::busy) co_return answer;
-    // The arc has applied nothing of it, and may take it later. A redo record may exist under its number.
-    if (is_grouped)
-      client_.expect_again(first.seq);
-    else
-      numbered(0);
+    // The arc has applied nothing of it, and may take it later.
+    numbered(0);
     if (!refused_since) refused_since = runtime.now();
     co_await runtime.sleep(kResendAfter);
     if (runtime.now() < *refused_since + kClientDeadline) continue;
@@ -431,10 +387,9 @@ void Journal::lose_all(ArcNumber arc, const Error& error) {
     // A request that is in flight to another arc gets the same error by itself.
     if (number != arc && queue.sending) continue;
     for (const auto& change : queue.changes) note_lost(change, loss);
-    if (!queue.changes.empty()) client_.release_seq(queue.changes.front().seq);
     queue.changes.clear();
     queue.bytes = 0;
-    backlog_.remove(number, end_, barrier_for(std::nullopt));
+    backlog_.remove(number, end_);
   }
   std::erase_if(queues_, [](const auto& one) { return !one.second.sending; });
   hooks_.lost(loss);
