@@ -69,6 +69,7 @@ awaitable<void> Outboxes::rounds() {
         has_more = has_more || (left.blocks && page == kPagesAtOnce - 1);
         if (!left.blocks && !left.orphans) break;
       }
+      has_more = has_more || portions <= 0;
     }
   }
 }
@@ -92,6 +93,8 @@ awaitable<Outboxes::Left> Outboxes::go_through(ArcNumber number, int& portions) 
   for (const auto& entry : listed->outbox())
     if (entry.orphan() != 0 && entry.named_again()) co_await clean(number, entry.orphan(), portions);
   const auto orphans = std::ranges::count_if(listed->outbox(), [](const auto& entry) { return entry.orphan() != 0; });
+  // The list ends here, and the next round has more to do at its start.
+  if (portions <= 0 && orphans < kOutboxEntriesAtOnce) filled_[number] = 0;
   co_return Left{.blocks = cleared >= kOutboxEntriesAtOnce, .orphans = orphans >= kOutboxEntriesAtOnce};
 }
 

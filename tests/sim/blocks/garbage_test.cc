@@ -4,6 +4,7 @@
 
 #include "tests/sim/blocks/block_bed.h"
 #include "tests/sim/blocks/refusal.h"
+#include "tests/sim/cluster/cluster.h"
 
 namespace chordfs {
 namespace {
@@ -24,6 +25,20 @@ void write_scattered_blocks(BlockBed& bed) {
   }
   bed.wait(5s);
   EXPECT_EQ(bed.shards().size(), 8U);
+}
+
+// Swarm seed 33000144.
+TEST(FreeingSpace, DoesNotRestWhileExtentsAreLeft) {
+  const LeastSizes small_rounds({"kExtentsPerPortion", "kPortionsAtOnce"});
+  BlockBed bed;
+  const auto handle = Bed::open(bed.near, bed.file);
+  for (std::uint64_t i = 0; i < 200; ++i)
+    Bed::run(bed.near, [&](FileSystem& files) { return files.write(handle, i << 24, bed.contents.bytes); });
+  ASSERT_EQ(Bed::fsync(bed.near, handle, bed.file), Errc::ok);
+  bed.set(bed.near, {.size = 0});
+  ASSERT_EQ(Bed::fsync(bed.near, handle, bed.file), Errc::ok);
+  bed.wait(5s);
+  EXPECT_EQ(bed.shards().size(), 0U);
 }
 
 TEST(FreeingSpace, OutlastsRefusalsAndARestart) {
