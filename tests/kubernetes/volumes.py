@@ -62,6 +62,10 @@ def unpublish():
     node("NodeUnpublishVolume", volume_id="/any", target_path=str(HOST / "pod"))
 
 
+def condition():
+    return node("NodeGetVolumeStats", volume_id="/any", volume_path=str(HOST / "pod")).volume_condition
+
+
 def read_in_pod(volume_id, name):
     text = (publish(volume_id) / name).read_text()
     unpublish()
@@ -73,9 +77,6 @@ def metadata(kind, name, namespace="shop"):
 
 
 def a_deleted_volume_refuses_writes():
-    def condition():
-        return node("NodeGetVolumeStats", volume_id=volume, volume_path=str(pod)).volume_condition
-
     def refuses_changes():
         for change in (lambda: file.write(b"after"), (pod / "new").touch, (pod / "new").mkdir):
             with fails_with(errno.EROFS):
@@ -214,7 +215,15 @@ def ids_follow_promoted_mirrors_only():
     namesake = create("db").volume_id
     is_refused("no promoted mirror")
     add_mirror("a", "c", "/elsewhere")
+    publish("/elsewhere/db", readonly=True)
+    assert not condition().abnormal
+    unpublish()
+    publish("/elsewhere/db")
+    wait_until("a volume that refuses writes is abnormal", lambda: condition().abnormal)
+    assert "in a mirror" in condition().message
     chordfs("mirror", "promote", "/elsewhere", "--force")
+    wait_until("a promoted volume is normal", lambda: not condition().abnormal)
+    unpublish()
     assert read_in_pod(volume, "table") == "rows"
     with refused("FAILED_PRECONDITION", "/elsewhere/db stays"):
         controller("DeleteVolume", volume_id=volume)

@@ -7,6 +7,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -156,7 +157,7 @@ Result<struct statvfs> volume_usage(const std::string& target) {
   const auto source = std::ranges::find_if(
       table, [&](const MountEntry& one) { return bound && one.device == bound->device && one.root == "/"; });
   auto found = on_mount<struct statvfs>("the volume", [&](struct statvfs& usage) {
-    struct stat status{};
+    struct stat status {};
     if (::stat(target.c_str(), &status) != 0 || ::statvfs(target.c_str(), &usage) != 0) return errno;
     const bool is_gone =
         status.st_nlink == 0 || (source != table.end() && is_deleted(*source, directory_of(*bound), status.st_ino));
@@ -165,6 +166,17 @@ Result<struct statvfs> volume_usage(const std::string& target) {
   if (found.code() != Errc::not_found) return found;
   return {Errc::not_found,
           "the volume was deleted, and does not exist in the ring any more: delete the pods that use it"};
+}
+
+Result<void> check_writable(const std::string& target) {
+  // Nobody may remove this attribute, but a read-only directory is refused first.
+  TRY(const bool is_read_only, on_mount("the volume", [&](bool& refused) {
+        refused = ::removexattr(target.c_str(), "user.chordfs.location") != 0 && errno == EROFS;
+        return 0;
+      }));
+  if (!is_read_only) return {};
+  return {Errc::read_only,
+          "the volume refuses writes, because it is in a mirror or a demoted directory: see chordfs mirror status"};
 }
 
 Result<void> upgrade_mount(const std::string& mount_point, const std::string& program) {

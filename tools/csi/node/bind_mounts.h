@@ -27,6 +27,8 @@ Result<void> unbind_volume(const std::string& target);
 Result<void> flush(const std::string& directory);
 /// Errors: not_found for a volume that was deleted.
 Result<struct statvfs> volume_usage(const std::string& target);
+/// Errors: read_only for a volume in a mirror or a demoted directory.
+Result<void> check_writable(const std::string& target);
 /// Does what chordfs-mount --replace does, unless the mount runs this program already.
 Result<void> upgrade_mount(const std::string& mount_point, const std::string& program);
 

@@ -127,13 +127,17 @@ class NodeService final : public v1::Node::Service {
     const auto& path = request->volume_path();
     if (request->volume_id().empty() || path.empty())
       return failure("statistics", {Errc::invalid, "the request needs a volume ID and a path"});
-    if (const auto mounted = mount_on(path); !mounted || mounted->type != kMountType)
+    const auto mounted = mount_on(path);
+    if (!mounted || mounted->type != kMountType)
       return failure("statistics", {Errc::not_found, "no ChordFS volume is mounted at " + path});
     const auto space = volume_usage(path);
+    auto normal = space ? Result<void>() : space.error();
+    if (normal && !mounted->flags.starts_with("ro")) normal = check_writable(path);
     // The kubelet discards an answer without any usage, and the condition with it.
     add_usage(*response, space.value_or(decltype(space)::value_type{}));
-    response->mutable_volume_condition()->set_abnormal(!space);
-    response->mutable_volume_condition()->set_message(space ? "the volume answers" : printable(space.error().context));
+    response->mutable_volume_condition()->set_abnormal(!normal);
+    response->mutable_volume_condition()->set_message(normal ? "the volume answers"
+                                                             : printable(normal.error().context));
     return {};
   }
 
