@@ -21,7 +21,7 @@ constexpr ino_t kFirstNamespace = 0xEFFFFFFD;
 constexpr ino_t kFirstPidNamespace = 0xEFFFFFFC;
 
 ino_t namespace_at(const std::string& path) {
-  struct stat space{};
+  struct stat space {};
   return stat(path.c_str(), &space) == 0 ? space.st_ino : 0;
 }
 
@@ -132,6 +132,10 @@ bool may_control(const Rights& caller, const Rights& mount) {
   if (caller.uid == 0 && shares_users && has(caller, CAP_SYS_ADMIN)) return true;
   const bool is_roots_mount = mount.uid == 0 && mount.first_namespace;
   return !is_roots_mount && caller.uid == mount.uid && caller.pid_namespaces == mount.pid_namespaces;
+}
+
+bool is_hidden_root(const Rights& caller, const Rights& mount, const Rights& init) {
+  return caller.uid == 0 && caller.pid_namespaces == 0 && mount.uid != 0 && init.pid_namespaces == 0;
 }
 
 bool overrides_permissions(const Rights& rights) {

@@ -70,6 +70,9 @@ Rights own_rights();
 /// namespace, and another user who has mounted it, in its PID namespace. The user's number alone would admit
 /// containers.
 bool may_control(const Rights& caller, const Rights& mount);
+/// Returns true for a root that hidepid hides from a user's mount. Where /proc shows process 1, `init`, a caller that
+/// it does not show has only ended.
+bool is_hidden_root(const Rights& caller, const Rights& mount, const Rights& init);
 
 /// Returns the process to which a thread belongs, or the thread itself if /proc does not tell.
 pid_t process_of(pid_t thread);

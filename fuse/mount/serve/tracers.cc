@@ -54,10 +54,8 @@ std::string_view Tracers::why_refused(const LocalSocket& socket) const {
   const bool is_known =
       peer && (owners().users.same() || text_of("/proc/sys/kernel/overflowuid") != fmt::format("{}\n", peer->uid));
   const auto caller = is_known ? rights_of(peer->pid, peer->uid) : Rights();
-  // With hidepid, /proc does not show root's processes to a user's mount.
-  const bool is_hidden_root = is_known && peer->uid == 0 && peer->pid != 0 && caller.pid_namespaces == 0 &&
-                              geteuid() != 0 && rights_of(1, 0).pid_namespaces == 0;
-  if (!is_hidden_root && !may_control(caller, own_rights()))
+  const auto own = own_rights();
+  if (!may_control(caller, own) && !(is_known && peer->pid != 0 && is_hidden_root(caller, own, rights_of(1, 0))))
     return "only root and the user who mounted it may trace it, and not from another container";
   return tracers_.size() < kTracersMax ? "" : "too many commands are tracing it: end one of them";
 }

@@ -96,6 +96,14 @@ TEST(Rights, AUserControlsTheirMountButNotFromAContainer) {
   EXPECT_TRUE(may_control(own_rights(), own_rights()) || geteuid() == 0);
 }
 
+TEST(Rights, AnUnseenRootIsAdmittedOnlyWhereProcHidesProcesses) {
+  const auto unseen = process(0, 0, 0), init = process(0, 0, 1), users_mount = process(7, 0, 1);
+  EXPECT_TRUE(is_hidden_root(unseen, users_mount, unseen));
+  EXPECT_FALSE(is_hidden_root(unseen, users_mount, init));
+  EXPECT_FALSE(is_hidden_root(unseen, init, unseen));
+  EXPECT_FALSE(is_hidden_root(process(8, 0, 0), users_mount, unseen));
+}
+
 TEST(Rights, AThreadBelongsToItsProcess) {
   std::thread([] { EXPECT_EQ(process_of(gettid()), getpid()); }).join();
 }
