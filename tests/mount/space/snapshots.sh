@@ -72,6 +72,18 @@ chordfs snapshot restore "$m/tree" first
 as_it_was "$m/tree"
 step "restored, beside it and in its place"
 
+# The file has an extent of 100 bytes. In its inode, where it would fit, the holes would count too.
+mkdir "$m/full"
+for at in 5000 20; do dd if=/dev/urandom of="$m/full/sparse" bs=100 count=1 seek=$at conv=notrunc,fsync status=none; done
+truncate -s 2600 "$m/full/sparse"
+chordfs quota set "$m/full" --size 100
+chordfs snapshot "$m/full" full
+rm "$m/full/sparse"
+chordfs snapshot restore "$m/full" full
+cmp "$m/full/sparse" "$m/full/.snapshots/full/sparse"
+chordfs snapshot rm "$m/full" full
+step "a sparse file is restored within a quota that it fills"
+
 mkdir "$m/hourly"
 chordfs snapshot "$m/hourly" by_hand
 must_fail "rmdir of a directory with a snapshot" rmdir "$m/hourly"

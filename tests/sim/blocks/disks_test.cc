@@ -168,6 +168,23 @@ TEST_F(DiskCommands, AStartCompletesAnAdditionOrAdoptionThatAPowerLossHasInterru
   EXPECT_EQ(ls("/a").blocks(), 3U);
 }
 
+TEST_F(DiskCommands, AStartDoesNotCompleteAnAdoptionThatHasFailed) {
+  power_off();
+  platter.wipe_first();
+  owner.node = Uuid(2, 2);
+  reboot();
+  const auto marked = *runtime.run(disks().read_marker("/a")).value();
+  platter.options().latency.sync = 1s;
+  begin(disks().adopt("/a", marked));
+  runtime.advance(500ms);
+  set_state("/a", VolumeState::unmounted);
+  runtime.advance(5s);
+  platter.options().latency = {};
+  set_state("/a", VolumeState::mounted);
+  reboot({"/a"});
+  EXPECT_EQ(ls("/a").state(), "");
+}
+
 TEST_F(DiskCommands, ADiskOfAnotherNodeOrRingIsNotUsed) {
   EXPECT_EQ(disks().set_owner({.ring = Uuid(1, 2), .node = owner.node}).code(), Errc::not_permitted);
   runtime.run(disks().find(kA)->write_owner({.ring = owner.ring, .node = Uuid(2, 2)}));

@@ -447,6 +447,20 @@ TEST_F(SickNode, TheTimeOfASlowUploadDoesNotCountAsAnOutage) {
   EXPECT_TRUE(stored) << stored.error().text();
 }
 
+TEST_F(SickNode, AnOutageEndsBeforeTheUploadThatHasWaitedForIt) {
+  network.limit_uplink(console, kBlock / 30);
+  for (const auto* host : ring.members()) network.cut(console, *host);
+  bool had_outage = false, has_outage = true;
+  world.after(20s, [&] {
+    had_outage = user.has_outage();
+    network.heal();
+  });
+  world.after(30s, [&] { has_outage = user.has_outage(); });
+  EXPECT_TRUE(put_through_leader());
+  EXPECT_TRUE(had_outage);
+  EXPECT_FALSE(has_outage);
+}
+
 TEST_F(SickNode, ALargeRequestCrossesAThinLinkOnce) {
   limit(console, kMegabit / 4);
   EXPECT_EQ(change(400'000), Errc::ok);
