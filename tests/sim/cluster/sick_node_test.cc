@@ -448,6 +448,8 @@ TEST_F(SickNode, TheTimeOfASlowUploadDoesNotCountAsAnOutage) {
 }
 
 TEST_F(SickNode, AnOutageEndsBeforeTheUploadThatHasWaitedForIt) {
+  // The session's renewals would end the outage too.
+  world.run(user.close_session());
   network.limit_uplink(console, kBlock / 30);
   for (const auto* host : ring.members()) network.cut(console, *host);
   bool had_outage = false, has_outage = true;
