@@ -59,13 +59,14 @@ BlockDisk& Disks::add_record(wire::DiskRecord record) {
 awaitable<Result<void>> Disks::activate(BlockDisk& disk, BlockDisk::Opens what) {
   // The record is durable before the marker, so that a crash leaves no disk that seems to be another node's.
   disk.record().set_is_pending(disk.is_forgotten());
-  CO_TRY_VOID(co_await save());
-  if (const auto opened = co_await disk.open(what, owner_); !opened) {
-    // Otherwise the next start would complete a command that has failed.
+  auto opened = co_await save();
+  if (opened) opened = co_await disk.open(what, owner_);
+  // The next start completes what a start has failed to do, but no command that has reported its failure.
+  if (!opened && is_started_) {
     disk.record().set_is_pending(false);
     std::ignore = co_await save();
-    co_return opened.error();
   }
+  CO_TRY_VOID(opened);
   set_active(disk);
   CO_TRY_VOID(co_await save());
   changed_();

@@ -168,21 +168,23 @@ TEST_F(DiskCommands, AStartCompletesAnAdditionOrAdoptionThatAPowerLossHasInterru
   EXPECT_EQ(ls("/a").blocks(), 3U);
 }
 
-TEST_F(DiskCommands, AStartDoesNotCompleteAnAdoptionThatHasFailed) {
-  power_off();
-  platter.wipe_first();
-  owner.node = Uuid(2, 2);
-  reboot();
-  const auto marked = *runtime.run(disks().read_marker("/a")).value();
-  platter.options().latency.sync = 1s;
-  begin(disks().adopt("/a", marked));
-  runtime.advance(500ms);
-  set_state("/a", VolumeState::unmounted);
-  runtime.advance(5s);
-  platter.options().latency = {};
-  set_state("/a", VolumeState::mounted);
-  reboot({"/a"});
-  EXPECT_EQ(ls("/a").state(), "");
+TEST_F(DiskCommands, AStartCompletesTheFailedAdoptionOfAStartButNotOfACommand) {
+  for (const bool is_started : {true, false}) {
+    power_off();
+    platter.wipe_first();
+    owner.node = Uuid(2, 2);
+    reboot({}, is_started);
+    const auto marked = *runtime.run(disks().read_marker("/a")).value();
+    platter.options().latency.sync = 1s;
+    begin(disks().adopt("/a", marked));
+    runtime.advance(500ms);
+    set_state("/a", VolumeState::unmounted);
+    runtime.advance(5s);
+    platter.options().latency = {};
+    set_state("/a", VolumeState::mounted);
+    reboot({"/a"});
+    EXPECT_EQ(ls("/a").state().empty(), is_started);
+  }
 }
 
 TEST_F(DiskCommands, ADiskOfAnotherNodeOrRingIsNotUsed) {

@@ -65,7 +65,7 @@ class StoreBed : public testing::Test {
     roll_back();
   }
   /// `paths` are those of node.toml. None of them may count as a new disk.
-  void reboot(std::vector<std::string> paths = {}) {
+  void reboot(std::vector<std::string> paths = {}, bool starts = true) {
     power_off();
     records = platter.open(runtime);
     store.emplace(clock, *records);
@@ -75,7 +75,7 @@ class StoreBed : public testing::Test {
     const auto fresh = runtime.run(store->open(std::move(paths)));
     EXPECT_TRUE(fresh && fresh->empty());
     EXPECT_TRUE(runtime.run(store->trust_index()));
-    disks().start();
+    if (starts) disks().start();
   }
 
   void skip(Duration time) {
