@@ -135,7 +135,8 @@ bool may_control(const Rights& caller, const Rights& mount) {
 }
 
 bool is_hidden_root(const Rights& caller, const Rights& mount, const Rights& init) {
-  return caller.uid == 0 && caller.pid_namespaces == 0 && mount.uid != 0 && init.pid_namespaces == 0;
+  return caller.uid == 0 && caller.pid_namespaces == 0 && mount.uid != 0 && init.pid_namespaces == 0 &&
+         init.uid_map.empty();
 }
 
 bool overrides_permissions(const Rights& rights) {

@@ -97,9 +97,11 @@ TEST(Rights, AUserControlsTheirMountButNotFromAContainer) {
 }
 
 TEST(Rights, AnUnseenRootIsAdmittedOnlyWhereProcHidesProcesses) {
-  const auto unseen = process(0, 0, 0), init = process(0, 0, 1), users_mount = process(7, 0, 1);
+  const Rights unseen{.uid = 0, .uid_map = {}, .gid_map = {}};
+  const auto init = process(0, 0, 1), users_mount = process(7, 0, 1), init_of_a_user = process(0, 0, 0);
   EXPECT_TRUE(is_hidden_root(unseen, users_mount, unseen));
   EXPECT_FALSE(is_hidden_root(unseen, users_mount, init));
+  EXPECT_FALSE(is_hidden_root(unseen, users_mount, init_of_a_user));
   EXPECT_FALSE(is_hidden_root(unseen, init, unseen));
   EXPECT_FALSE(is_hidden_root(process(8, 0, 0), users_mount, unseen));
 }
