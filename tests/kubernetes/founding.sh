@@ -74,7 +74,7 @@ stop_pod 3
 fails_saying 'cannot stop.*127.0.0.3' in_pod 1 can-stop --any
 must_fail "the probe of a node that is down" probes 3
 pod_is() {  # pod_is STARTED CONTAINERS-READY READY [HOST]
-  echo "{\"status\": {\"hostIP\": \"${4:-127.0.0.2}\",
+  echo "{\"spec\": {\"nodeName\": \"w3\"}, \"status\": {\"hostIP\": \"${4:-127.0.0.2}\",
     \"containerStatuses\": [{\"name\": \"node\", \"started\": $1}], \"conditions\":
     [{\"type\": \"ContainersReady\", \"status\": \"$2\"}, {\"type\": \"Ready\", \"status\": \"$3\"}]}}" >$account/pod
 }
@@ -82,8 +82,12 @@ pod_is true True True
 fails_saying '127.0.0.1:6000 cannot stop' probes 1
 pod_is true False False
 fails_saying '127.0.0.1:6000 cannot stop' probes 1
+WORKERS=w1,w2,w3=127.0.0.3 wait_until "a silent node is known by the address in the chart's values" 120 probes 1
 pod_is true False False 127.0.0.3
 wait_until "a healthy pod is ready beside an unready one whose node is silent" 120 probes 1
+stop_pod 2
+must_fail "the probe of a node that sees no majority" probes 1
+start_pod 2
 pod_is true True False
 wait_until "a healthy pod is ready beside a worker that is known to be dead" 120 probes 1
 pod_is false False False

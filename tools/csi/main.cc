@@ -89,6 +89,11 @@ void describe_roles(CommandLine& command_line, Settings& settings) {
       .value_name("PATH");
   node.flag("--zone-from-cluster", settings.asks_for_zone, "Give mounts the zone of this machine's Node object");
   describe_storage(storage, settings.storage);
+  // The kubelet expands no variable of a ConfigMap in a probe's command.
+  ready.option("--workers", settings.storage.workers, "All machines that store data")
+      .from_environment("WORKERS")
+      .comma_separated()
+      .value_name("NAME[=ADDRESS],...");
 }
 
 /// Threads inherit the mask, so this comes before any is started.
@@ -106,7 +111,7 @@ void exit_at_termination() {
 
 Result<void> run_role(Settings settings) {
   if (settings.role == "probe") return probe_driver(settings.node.socket);
-  if (settings.role == "probe-storage") return check_ready(settings.node.via);
+  if (settings.role == "probe-storage") return check_ready(settings.node.via, settings.storage.workers);
   if (settings.role == "probe-secrets") return check_secrets();
   if (settings.role == "storage" || settings.role == "secrets") {
     exit_at_termination();

@@ -12,6 +12,7 @@ storage:
   # An upgrade that may stop the ring fails, unless this is its revision. The message names the number.
   forceRevision: 0
   # Each readiness probe asks all nodes, so give a ring of dozens 15. A dead worker may go unnoticed for twice as long.
+  # A change restarts the storage pods.
   probeSeconds: 5
   tolerations: []
   resources: {requests: {cpu: 250m, memory: 1Gi}}

@@ -10,15 +10,32 @@
 #include "tools/cli/reports/health.h"
 #include "tools/cli/reports/nodes.h"
 #include "tools/csi/cluster/api_server.h"
+#include "tools/csi/cluster/storage.h"
 
 namespace chordfs::csi {
 
 namespace {
 constexpr std::uint32_t kNodeTokenSeconds = 300;
 
+using Hosts = std::set<std::string>;
+
+/// Returns none for a node in a minority, which must not take the others for the ones that are cut off.
+Hosts silent_hosts_of(const Health& health) {
+  Hosts silent, answering;
+  for (const auto& node : health.nodes) (node.answers ? answering : silent).insert(node.at.host);
+  // A node that was replaced under its address stays silent.
+  std::erase_if(silent, [&](const auto& host) { return answering.contains(host); });
+  return silent.size() < answering.size() ? silent : Hosts();
+}
+
+std::string host_of(const boost::json::value& pod, const std::vector<std::string>& workers) {
+  const auto typed = parse_endpoints(typed_address(workers, string_at(pod, "/spec/nodeName")));
+  return typed && !typed->empty() ? typed->front().host : string_at(pod, "/status/hostIP");
+}
+
 /// A pod that only fails its readiness probe does not count while its node answers, or the survivors would excuse each
 /// other.
-bool is_pod_down(const boost::json::value& pod, const std::set<std::string>& silent_hosts) {
+bool is_pod_down(const boost::json::value& pod, bool is_silent) {
   const auto has = [&](std::string_view pointer, const boost::json::object& wanted) {
     boost::system::error_code missing;
     const auto* list = pod.find_pointer(pointer, missing);
@@ -31,18 +48,18 @@ bool is_pod_down(const boost::json::value& pod, const std::set<std::string>& sil
   };
   // Only the control plane marks a pod whose containers are ready, when its kubelet is silent.
   const bool has_lost_kubelet = has("/status/conditions", {{"type", "ContainersReady"}, {"status", "True"}});
-  const bool is_silent = silent_hosts.contains(string_at(pod, "/status/hostIP"));
   return ((has_lost_kubelet || is_silent) && has("/status/conditions", {{"type", "Ready"}, {"status", "False"}})) ||
          !string_at(pod, "/metadata/deletionTimestamp").empty() ||
          !has("/status/containerStatuses", {{"name", "node"}, {"started", true}});
 }
 
-bool has_pod_down(const std::set<std::string>& silent_hosts) {
+bool has_pod_down(const Hosts& silent_hosts, const std::vector<std::string>& workers) {
   const auto pods =
       get_object("/api/v1/namespaces/" + own_namespace() +
                  "/pods?labelSelector=app.kubernetes.io/name%3Dchordfs,app.kubernetes.io/component%3Dstorage");
-  return pods && std::ranges::any_of(pods->at("items").as_array(),
-                                     [&](const auto& pod) { return is_pod_down(pod, silent_hosts); });
+  return pods && std::ranges::any_of(pods->at("items").as_array(), [&](const auto& pod) {
+           return is_pod_down(pod, silent_hosts.contains(host_of(pod, workers)));
+         });
 }
 
 template <class T, class Work>
@@ -67,18 +84,16 @@ Result<MemberKey> enrol_node(const std::string& via, const std::string& name) {
   });
 }
 
-Result<void> check_ready(const std::string& via) {
+Result<void> check_ready(const std::string& via, const std::vector<std::string>& workers) {
   return with_ring<void>(via, [&](cli::Connection& ring) -> awaitable<Result<void>> {
     CO_TRY(const auto status, co_await cli::ask_status(ring.client, parse_endpoints(via)->front(), {}));
     CO_TRY(const auto health, co_await look_at_health(ring.client));
     const auto own = endpoint_of(status.peer());
-    std::set<std::string> silent_hosts;
-    for (const auto& node : health.nodes)
-      if (!node.answers) silent_hosts.insert(node.at.host);
+    const bool all_answer = std::ranges::all_of(health.nodes, [](const auto& node) { return node.answers; });
     for (const auto& node : health.nodes) {
       const auto advice = cli::advice_on(health, {node});
       if (std::ranges::count(advice.waited_for, own) > 0 ||
-          (node.at == own && !advice.may() && !silent_hosts.empty() && !has_pod_down(silent_hosts)))
+          (node.at == own && !advice.may() && !all_answer && !has_pod_down(silent_hosts_of(health), workers)))
         co_return Error{Errc::unavailable, cli::advice_text(health, {node}, advice)};
     }
     co_return Result<void>();

@@ -29,11 +29,8 @@ using Words = std::vector<std::string>;
 class StoragePod {
  public:
   explicit StoragePod(const StorageOptions& options) : options_(options) {
-    for (const auto& entry : options.workers) {
-      const auto equals = entry.find('=');
-      workers_.push_back(entry.substr(0, equals));
-      if (workers_.back() == options.worker && equals != std::string::npos) address_ = entry.substr(equals + 1);
-    }
+    for (const auto& entry : options.workers) workers_.push_back(entry.substr(0, entry.find('=')));
+    if (auto typed = typed_address(options.workers, options.worker); !typed.empty()) address_ = std::move(typed);
   }
 
   /// Returns the arguments with which the node founds the ring, or joins it.
@@ -138,6 +135,12 @@ class StoragePod {
       options_.host_address.contains(':') ? '[' + options_.host_address + ']' : options_.host_address;
 };
 }  // namespace
+
+std::string typed_address(const std::vector<std::string>& workers, const std::string& name) {
+  for (const auto& entry : workers)
+    if (entry.starts_with(name + '=')) return entry.substr(name.size() + 1);
+  return {};
+}
 
 Error run_storage(const StorageOptions& options) {
   const StoragePod pod(options);

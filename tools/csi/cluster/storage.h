@@ -18,6 +18,9 @@ struct StorageOptions {
   std::vector<std::string> node_arguments;
 };
 
+/// Returns the address that `workers` has for this name, or an empty string.
+std::string typed_address(const std::vector<std::string>& workers, const std::string& name);
+
 /// Founds or joins the ring, and then executes chordfs-node. Returns only if that cannot succeed.
 Error run_storage(const StorageOptions& options);
 
