@@ -41,6 +41,11 @@ wire::SetXattr::Mode mode_of(SetXattr how) {
 awaitable<Result<std::string>> Xattrs::get(Ino ino, std::string name) {
   CO_TRY_VOID(check_name(name));
   if (name == kLocationXattr) co_return co_await describe_location(core_, ino);
+  if (name == kReadOnlyXattr) {
+    const auto writable = co_await core_.ancestors.check_writable(ino);
+    if (writable.code() != Errc::read_only) CO_TRY_VOID(writable);
+    co_return std::string(writable ? "0" : "1");
+  }
   // ls asks for every file's label, unless it hears once that there are none here.
   const bool no_labels = name == kLabel && !labels_seen_;
   Error absent{no_labels ? Errc::not_supported : Errc::no_attribute, name};

@@ -1,6 +1,7 @@
 #pragma once
-// Extended attributes, as they are stored; and one that is made up when it is read: `user.chordfs.location`, which
-// tells where on the ring an inode and its blocks live. It is not listed and cannot be set.
+// Extended attributes, as they are stored; and two that are computed when they are read, and are neither listed nor
+// set. `user.chordfs.location` tells where on the ring an inode and its blocks live. `user.chordfs.read_only` is 1 in a
+// mirror or a demoted directory, and 0 elsewhere.
 // Names under `system.` are refused, except the access control lists that the kernel enforces: a rule that is stored
 // but not enforced would be a trap.
 // Owner: FileSystem. Thread: the Runtime's.
@@ -11,6 +12,7 @@ namespace chordfs::fs {
 
 inline constexpr std::string_view kOwnXattrs = "user.chordfs.";
 inline constexpr std::string_view kLocationXattr = "user.chordfs.location";
+inline constexpr std::string_view kReadOnlyXattr = "user.chordfs.read_only";
 
 class Xattrs {
  public:

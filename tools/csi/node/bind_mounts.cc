@@ -14,6 +14,7 @@
 #include <cerrno>
 #include <filesystem>
 
+#include "fuse/fs/entries/xattrs.h"
 #include "fuse/mount/restart/replace.h"
 #include "fuse/mount/startup/mount_point.h"
 #include "tools/cli/access/csi_layout.h"
@@ -169,12 +170,13 @@ Result<struct statvfs> volume_usage(const std::string& target) {
 }
 
 Result<void> check_writable(const std::string& target) {
-  // Nobody may remove this attribute, but a read-only directory is refused first.
-  TRY(const bool is_read_only, on_mount("the volume", [&](bool& refused) {
-        refused = ::removexattr(target.c_str(), "user.chordfs.location") != 0 && errno == EROFS;
-        return 0;
-      }));
-  if (!is_read_only) return {};
+  // A trial change would lock the directory against the pods' lookups. Mounts of version 0.4 lack the attribute.
+  const auto get = [&](char& value) {
+    const std::string name(fs::kReadOnlyXattr);
+    return ::getxattr(target.c_str(), name.c_str(), &value, 1) >= 0 || errno == ENODATA ? 0 : errno;
+  };
+  TRY(const char read_only, on_mount<char>("the volume", get));
+  if (read_only != '1') return {};
   return {Errc::read_only,
           "the volume refuses writes, because it is in a mirror or a demoted directory: see chordfs mirror status"};
 }
