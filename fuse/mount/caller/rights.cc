@@ -21,7 +21,7 @@ constexpr ino_t kFirstNamespace = 0xEFFFFFFD;
 constexpr ino_t kFirstPidNamespace = 0xEFFFFFFC;
 
 ino_t namespace_at(const std::string& path) {
-  struct stat space {};
+  struct stat space{};
   return stat(path.c_str(), &space) == 0 ? space.st_ino : 0;
 }
 

@@ -158,7 +158,7 @@ Result<struct statvfs> volume_usage(const std::string& target) {
   const auto source = std::ranges::find_if(
       table, [&](const MountEntry& one) { return bound && one.device == bound->device && one.root == "/"; });
   auto found = on_mount<struct statvfs>("the volume", [&](struct statvfs& usage) {
-    struct stat status {};
+    struct stat status{};
     if (::stat(target.c_str(), &status) != 0 || ::statvfs(target.c_str(), &usage) != 0) return errno;
     const bool is_gone =
         status.st_nlink == 0 || (source != table.end() && is_deleted(*source, directory_of(*bound), status.st_ino));
