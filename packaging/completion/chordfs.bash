@@ -20,7 +20,7 @@ _chordfs_options() {  # The options of a subcommand.
     maintenance) echo --help --via --plain --json --zone --host --for --end --force ;;
     leave) echo --help --via --plain --force --no-wait --cancel ;;
     csi) echo --help --via --plain --storage-class ;;
-    forget) echo --help --via --plain ;;
+    forget) echo --help --via --plain --force ;;
     recover) echo --help --via --plain --yes ;;
     upgrade) echo --help --via --plain --check ;;
     invite) echo --help --via --plain --json --read-only --uses --for ;;

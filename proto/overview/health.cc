@@ -70,6 +70,10 @@ ArcHealth::Copies ArcHealth::copies(std::size_t wanted) const {
   return all && there >= wanted && (!blocks || blocks->has_all(wanted)) ? Copies::all : Copies::majority;
 }
 
+bool Health::may_lack_data() const {
+  return std::ranges::any_of(arcs, [](const ArcHealth& arc) { return arc.margin_without({}) < 0; });
+}
+
 bool Health::well() const {
   bool all_up = std::ranges::none_of(nodes, [](const NodeHealth& node) {
     return (node.state == NodeHealth::State::down && !node.node.empty()) || !node.failed_disks.empty() ||

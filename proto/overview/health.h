@@ -123,6 +123,8 @@ struct Health {
   std::uint64_t bytes_left() const;
   /// The largest N such that any N of the nodes may be lost now and every arc keeps a majority.
   int can_lose() const;
+  /// Returns true if some data may exist only on nodes that do not answer.
+  bool may_lack_data() const;
   /// Returns how many nodes may be lost now while all data survives. Service may then need `chordfs recover`.
   int data_survives() const;
   /// Returns both numbers, and whether any one host or zone may be lost. A ring with lost blocks survives nothing.

@@ -1,6 +1,7 @@
 #include <fmt/format.h>
+#include <unistd.h>
 
-#include <algorithm>
+#include <iostream>
 
 #include "proto/client/whole_ring.h"
 #include "proto/rpc/endpoint.h"
@@ -29,9 +30,24 @@ awaitable<Result<void>> wait_for_roster(RingClient& client, ClusterMap map, Uuid
   co_return Result<void>();
 }
 
-awaitable<Result<int>> forget(RingClient& client, std::string typed) {
+/// Scripts are not asked, because those of earlier versions must go on working.
+bool is_confirmed(const LostNode& lost) {
+  if (isatty(STDIN_FILENO) != 1 || isatty(STDERR_FILENO) != 1) return true;
+  fmt::print(stderr,
+             "{} may have the only replica of some blocks. Once it is forgotten, reads of those fail instead of "
+             "waiting.\nForget it? [y/N] ",
+             printable(lost.at.text()));
+  std::fflush(stderr);
+  std::string answer;
+  std::getline(std::cin, answer);
+  return answer.starts_with('y') || answer.starts_with('Y');
+}
+
+awaitable<Result<int>> forget(RingClient& client, std::string typed, bool force) {
   CO_TRY(const auto look, co_await look_at_ring(client));
   CO_TRY(const auto lost, find_lost(look.health, typed));
+  if (look.health.may_lack_data() && !force && !is_confirmed(lost))
+    co_return Error{Errc::not_permitted, printable(lost.at.text()) + " is not forgotten: start it, or adopt its disks"};
   for (const auto& status : look.statuses) {
     Request request;
     request.header.mutable_forget_node()->set_node(lost.identity.bytes());
@@ -47,8 +63,7 @@ awaitable<Result<int>> forget(RingClient& client, std::string typed) {
     node->state = ClusterNode::State::in;
   const auto stored = StoredBytes::of(look.health.map, look.statuses);
   warn_of_change(Outlook::of(before, stored), Outlook::of(look.health.map, stored));
-  const auto may_lack_blocks = [](const ArcHealth& arc) { return arc.margin_without({}) < 0; };
-  const bool may_lose = lost.is_awaited && std::ranges::any_of(look.health.arcs, may_lack_blocks);
+  const bool may_lose = lost.is_awaited && look.health.may_lack_data();
   if (may_lose) std::ignore = co_await ask_for_verify(client);
   if (may_lose || look.health.transfers.lost_blocks > 0)
     fmt::print(stderr,
@@ -61,15 +76,17 @@ awaitable<Result<int>> forget(RingClient& client, std::string typed) {
 
 void add_forget(Program& program) {
   auto node = std::make_shared<std::string>();
+  auto force = std::make_shared<bool>(false);
   const auto sub = add(program,
                        {.name = "forget",
                         .what = "Removes a permanently lost node from `chordfs status`",
                         .example = "chordfs forget 10.0.0.7:6000",
                         .json = ""},
-                       [node](const Shared& shared) {
-                         return with_client(shared, [&](RingClient& client) { return forget(client, *node); });
+                       [node, force](const Shared& shared) {
+                         return with_client(shared, [&](RingClient& client) { return forget(client, *node, *force); });
                        });
   sub.option("NODE", *node, "PORT, HOST:PORT, or the first digits of the node's ID").required().check(wrong_node);
+  sub.flag("--force", *force, "Do not ask on a terminal if the node may have the only replica of some blocks");
 }
 
 }  // namespace chordfs::cli

@@ -46,6 +46,8 @@ awaitable<Result<void>> forget(RingClient& client, const RingLook& look, const L
 /// A node may be forgotten that is only down for a while. It must be able to come back all the same.
 awaitable<Result<void>> forget_lost_nodes(RingClient& client) {
   CO_TRY(const auto look, co_await look_at_ring(client));
+  // The command then warns that reads will fail, and the administrator says no.
+  if (look.health.may_lack_data()) co_return Result<void>();
   for (const auto& lost : look.health.lost) CO_TRY_VOID(co_await forget(client, look, lost));
   co_return Result<void>();
 }
