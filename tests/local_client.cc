@@ -291,10 +291,10 @@ awaitable<Result<Bytes>> LocalClient::get_block(std::string block, std::uint32_t
   co_return at->second.slice(offset, length);
 }
 
-awaitable<Result<void>> LocalClient::drop_blocks(ArcNumber arc, std::vector<std::string> blocks) {
+awaitable<Result<void>> LocalClient::drop_blocks(TableId table, std::vector<std::string> blocks) {
   CO_TRY_VOID(co_await enter("drop_blocks"));
   for (const auto& block : blocks) {
-    CHECK(arc_of_block(block) == arc, "block {}", hex(block));
+    CHECK(table_of_block(block) == table, "block {}", hex(block));
     ring_.blocks_.erase(block);
   }
   co_return Result<void>();

@@ -99,11 +99,11 @@ class LocalClient : public Client {
   awaitable<Result<void>> sync(ArcNumber) override { co_return Result<void>(); }
 
   int placement_cost(std::string_view /*block*/) override { return 0; }
-  bool is_erasure_coded() const override { return false; }
+  bool is_erasure_coded(ClassNumber) const override { return false; }
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) override;
   awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length,
                                      BlockFacts known = {}) override;
-  awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks) override;
+  awaitable<Result<void>> drop_blocks(TableId table, std::vector<std::string> blocks) override;
   void opened(std::uint64_t ino) override;
   void released(std::uint64_t ino) override;
   awaitable<Result<Location>> locate(Id id) override;

@@ -162,9 +162,10 @@ awaitable<Result<void>> Arcs::recover(ArcMap map) {
   for (auto arc : *found) CO_TRY_VOID(co_await recover_arc(arc));
   CO_TRY(staged_, co_await snapshots_.find_staged(*found));
   // Blocks of arcs that this node has left: start() has them handed back, because the members may lack them.
-  for (auto arc : blocks_.arcs()) {
-    auto& place = arcs_[arc];
-    if (!place) place = std::make_shared<Arc>(arc);
+  for (const auto table : blocks_.tables()) {
+    if (!table.is_default()) break;
+    auto& place = arcs_[table.arc()];
+    if (!place) place = std::make_shared<Arc>(table.arc());
   }
   co_return Result<void>();
 }

@@ -520,7 +520,7 @@ awaitable<Result<void>> Arcs::hash_blocks(wire::ArcHashRequest request, wire::Ar
     if (page.blocks.empty()) break;
     for (const auto& [name, entry, is_held] : page.blocks) {
       Errc read = Errc::ok;
-      if (request.read_blocks() || !is_held) read = (co_await blocks_.get(name.arc, name.id, 0, entry.length)).code();
+      if (request.read_blocks() || !is_held) read = (co_await blocks_.get(name.table, name.id, 0, entry.length)).code();
       if (read == Errc::ok)
         sound[name.id] = entry.length;
       else if (read != Errc::no_block)

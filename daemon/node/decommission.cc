@@ -1,7 +1,5 @@
 #include "daemon/node/decommission.h"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <spdlog/spdlog.h>
 
 #include "daemon/arc/keys.h"
@@ -49,36 +47,12 @@ awaitable<Result<void>> Decommission::check() {
   ++checks_;
   const AtEnd decided([this] { --checks_; });
   CO_TRY(const auto statuses, co_await parts_.client.walk_with_placement());
-  auto map = ClusterMap::of(statuses);
-  const auto stored = StoredBytes::of(map, statuses);
-  const auto after = Outlook::of(map, stored);
-  if (auto* self = map.find(self_.node())) self->state = ClusterNode::State::in;
-  const auto before = Outlook::of(map, stored);
-  const auto promised = static_cast<std::size_t>(parts_.ring.replicas());
-  const auto layout = map.layout;
-  const auto rest = after.nodes;
-  // --force cannot help here, because no node could take this one's fragments.
-  if (!after.has_enough_nodes())
-    co_return Error{Errc::invalid, fmt::format("the erasure code {} needs {} nodes, and only {} would remain: add one "
-                                               "first, or change the code with chordfs coding",
-                                               layout.text(), layout.width(), rest)};
-  if (rest < promised)
-    co_return Error{Errc::not_permitted,
-                    fmt::format("{} node{} would remain, too few for {} replicas: add one first, or use --force", rest,
-                                rest == 1 ? "" : "s", promised)};
-  if (layout.is_coded() && after.shards_per_host > std::max<std::size_t>(layout.parity, before.shards_per_host))
-    co_return Error{Errc::not_permitted, fmt::format("one host would have {} fragments of a block, more than the "
-                                                     "erasure code {} can lose: add a host first, or use --force",
-                                                     after.shards_per_host, layout.text())};
-  if (layout.is_coded() && exposes_data(before.safety, after.safety))
-    co_return Error{Errc::not_permitted, fmt::format("{}: add a node there first, or use --force",
-                                                     fmt::join(given_up(before.safety, after.safety), ", and "))};
-  if (parts_.blocks.is_upgraded() && !after.has_enough_space())
-    co_return Error{Errc::not_permitted,
-                    fmt::format("the other nodes have space for {} MiB of files, but the ring holds {} MiB of files: "
-                                "add a node or a disk first, or use --force",
-                                after.usable_bytes >> 20U, after.file_bytes >> 20U)};
-  co_return Result<void>();
+  const auto after = ClusterMap::of(statuses);
+  auto before = after;
+  if (auto* self = before.find(self_.node())) self->state = ClusterNode::State::in;
+  // Until the ring is upgraded, nodes may not know their weights.
+  co_return check_shrinking(before, after,
+                            parts_.blocks.is_upgraded() ? StoredBytes::of(after, statuses) : StoredBytes());
 }
 
 void Decommission::apply(Leave how) {

@@ -347,18 +347,19 @@ void Node::make_layers() {
                                      [this] { ended_.set(Result<void>()); });
   trees_ = std::make_unique<TreeService>(
       runtime_, *arcs_, *client_, *settings_, clock_,
-      TreeService::Options{.self = self_,
-                           .entries_max = config_.entries_max,
-                           .trim_every = config_.sweep_every,
-                           .trash = {.keep = config_.keep_deleted,
-                                     .tell = [this](std::uint64_t count) { transport_.tell_shortages(count); },
-                                     .is_ring_nearly_full = [this] { return block_service_->is_ring_nearly_full(); }},
-                           .news = {.is_on = [this] { return supports(level_.level(), feature::kLeaderNews); },
-                                    .post_to_others = std::bind_front(&Node::post_to_others, this),
-                                    .announce_period = [this] { return announce_period(roster_->known()); }}});
-  garbage_ = std::make_unique<Garbage>(runtime_, *blocks_, *client_, config_.sweep_every, [this](ArcNumber arc) {
-    const auto& tables = block_service_->tables();
-    return arc < tables.arcs() && tables.known(arc) ? tables.known(arc)->epoch : 0;
+      TreeService::Options{
+          .self = self_,
+          .entries_max = config_.entries_max,
+          .trim_every = config_.sweep_every,
+          .trash = {.keep = config_.keep_deleted,
+                    .tell = std::bind_front(&LocalTransport::tell_shortages, &transport_),
+                    .is_ring_nearly_full = std::bind_front(&BlockService::is_ring_nearly_full, block_service_.get())},
+          .news = {.is_on = [this] { return supports(level_.level(), feature::kLeaderNews); },
+                   .post_to_others = std::bind_front(&Node::post_to_others, this),
+                   .announce_period = [this] { return announce_period(roster_->known()); }}});
+  garbage_ = std::make_unique<Garbage>(runtime_, *blocks_, *client_, config_.sweep_every, [this](TableId id) {
+    const auto& table = block_service_->tables().known(id);
+    return table ? table->epoch : 0;
   });
 }
 
@@ -367,7 +368,7 @@ void Node::make_roster() {
       *client_, clock_, disk_, config_.evict_after,
       RosterWatch::Hooks{.self = [this] { return block_service_->describe_self(); },
                          .is_fenced = [this](const Uuid& node) { return lost_.is_fenced(node); },
-                         .is_nearly_full = [this] { return block_service_->report_nearly_full(); },
+                         .nearly_full = [this] { return block_service_->report_nearly_full(); },
                          .space = [this] { return block_service_->describe_space(); },
                          .changed = [this] { roster_changed(); }});
   roster_keeper_ = std::make_unique<RosterKeeper>(
@@ -390,15 +391,16 @@ void Node::make_block_service() {
                             .post = std::bind_front(&Node::post, this),
                             .latest = std::bind_front(&Arcs::latest_address, arcs_.get()),
                             .last_heard = std::bind_front(&Arcs::last_heard, arcs_.get())};
-  block_service_ =
-      std::make_unique<BlockService>(*client_, *arcs_, *blocks_, *settings_, *roster_,
-                                     BlockService::Options{.self = self_,
-                                                           .zone = config_.zone,
-                                                           .host = config_.host,
-                                                           .evict_after = config_.evict_after,
-                                                           .is_upgraded = supports(level_.level(), feature::kPlacement),
-                                                           .trash_bytes = [this] { return trees_->trash().bytes(); },
-                                                           .network = std::move(network)});
+  block_service_ = std::make_unique<BlockService>(
+      *client_, *arcs_, *blocks_, *settings_, *roster_,
+      BlockService::Options{.self = self_,
+                            .zone = config_.zone,
+                            .host = config_.host,
+                            .evict_after = config_.evict_after,
+                            .is_upgraded = supports(level_.level(), feature::kPlacement),
+                            .may_have_classes = [this] { return supports(level_.level(), feature::kStorageClasses); },
+                            .trash_bytes = [this](ClassNumber number) { return trees_->trash().bytes(number); },
+                            .network = std::move(network)});
 }
 
 void Node::post(Endpoint to, Request request) {

@@ -60,7 +60,7 @@ awaitable<Reply> Node::relay(Request request, Sender sender) {
   std::size_t chained = 0;
   const AtEnd sent([&] { chained_bytes_ -= chained; });
   if (const auto& put = carried.put_block(); put.passed_on() && request.payload.empty()) {
-    auto get = whole_block(put.arc(), put.block(), Priority::user);
+    auto get = whole_block(table_in(put), put.block(), Priority::user);
     get.set_here(true);
     auto own = co_await block_service_->get(std::move(get));
     if (!own) co_return error_reply(own.error());

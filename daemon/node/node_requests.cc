@@ -108,7 +108,7 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
   }
   if (trees_ && sender.role == Role::node && !ring.empty()) {
     settings_->heard(request.header.settings());
-    trees_->trash().heard(request.header.shortages());
+    trees_->trash().heard(request.header);
   }
   if (request.header.has_relay()) co_return co_await relay(std::move(request), std::move(sender));
   const auto arc = led_arc(request.header).value_or(map_.count());
@@ -118,6 +118,7 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
     return arc < map_.count() ? fmt::format("arc {} to answer: {}", arc, what) : "this node to answer: " + what;
   });
   const auto writing = writing_in(request.header);
+  const auto written_class = class_of(table_in(request.header.put_block()));
   // A cut holds back what clients may see, and its own steps may wait for a cross-check.
   const bool waits_for_cut = tells_of_files(kind) && !request.header.query().has_replica();
   const auto role = sender.role;
@@ -125,7 +126,7 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
   if (result && role < Role::admin) hide_secrets(result->header);
   if (trees_ && writing != Writing::no) {
     const auto code = result ? static_cast<Errc>(result->header.error()) : result.code();
-    trees_->trash().saw_writer(writing == Writing::for_client && code == Errc::disk_full);
+    trees_->trash().saw_writer(written_class, writing == Writing::for_client && code == Errc::disk_full);
   }
   while (trees_ && trees_->cut_gate().holds_answers() && waits_for_cut && !planted(Defect::answers_not_held))
     co_await trees_->cut_gate().wait();
@@ -277,7 +278,7 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
                                             {map_, ring_->positions(), ring_->replicas()});
     }
     case wire::Request::kSpace:
-      co_return roster_keeper_->space();
+      co_return roster_keeper_->space(class_of(header.space()));
     case wire::Request::kMaintenance:
       co_return co_await roster_keeper_->set_maintenance(std::move(*header.mutable_maintenance()));
     case wire::Request::kPlacementReport:
@@ -285,7 +286,7 @@ awaitable<Result<Reply>> Node::dispatch_arcs(Request request, Sender sender) {
       co_return reply;
     case wire::Request::kPlacementNews:
       block_service_->receive(header.placement_news());
-      trees_->news().heard_of(header.placement_news().arcs(), header.placement_news().leader());
+      trees_->news().heard_of(header.placement_news().tables(), header.placement_news().leader());
       co_return reply;
     case wire::Request::kLeaderNews:
       trees_->news().receive(header.leader_news());

@@ -1,6 +1,7 @@
 chordfs_library(chordfs_store
   SOURCES commit_when_room.cc real_disk.cc
-    files/damaged_records.cc files/data_directory.cc files/directory_lock.cc files/file_directory.cc files/os_error.cc files/real_volume.cc
+    files/damaged_records.cc files/data_directory.cc files/device_kind.cc
+    files/directory_lock.cc files/file_directory.cc files/os_error.cc files/real_volume.cc
     files/recent_files.cc files/room.cc files/room_cache.cc files/worker_pool.cc
     records/empty_ranges.cc records/log_files.cc records/log_record.cc records/memtables.cc records/real_scan.cc
     records/checked_iterator.cc records/gap_check.cc records/record_engine.cc records/retrying_files.cc records/sync_mark.cc

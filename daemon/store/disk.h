@@ -92,9 +92,10 @@ class Disk : public Volume {
 
   // ---- Further disks. ----
 
-  /// These two describe the first data directory. A path is absolute.
+  /// These three describe the first data directory. A path is absolute.
   virtual std::string path() const = 0;
   virtual std::uint64_t filesystem() const = 0;
+  virtual DeviceKind device_kind() const { return {}; }
   /// Touches nothing yet. The volume must not outlive this.
   virtual std::unique_ptr<ExtraVolume> extra_volume(std::string path) = 0;
 };

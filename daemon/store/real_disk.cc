@@ -11,6 +11,7 @@
 
 #include "daemon/store/file_name.h"
 #include "daemon/store/files/data_directory.h"
+#include "daemon/store/files/device_kind.h"
 #include "daemon/store/files/pool_call.h"
 #include "daemon/store/files/real_volume.h"
 #include "daemon/store/files/room.h"
@@ -256,6 +257,10 @@ std::string RealDisk::path() const {
 std::uint64_t RealDisk::filesystem() const {
   struct stat status{};
   return ::stat(directory_.c_str(), &status) == 0 ? status.st_dev : 0;
+}
+
+DeviceKind RealDisk::device_kind() const {
+  return device_kind_of(directory_);
 }
 
 std::unique_ptr<ExtraVolume> RealDisk::extra_volume(std::string path) {

@@ -67,6 +67,7 @@ class RealDisk final : public Disk {
 
   std::string path() const override;
   std::uint64_t filesystem() const override;
+  DeviceKind device_kind() const override;
   std::unique_ptr<ExtraVolume> extra_volume(std::string path) override;
 
  private:

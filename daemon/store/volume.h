@@ -59,11 +59,17 @@ class Volume {
   virtual awaitable<Result<DiskSpace>> space() = 0;
 };
 
+struct DeviceKind {
+  bool rotates = true;
+  bool is_guess = true;  ///< The device is unknown, or virtual and may misreport itself.
+};
+
 struct VolumeProbe {
   std::optional<std::string> marker;
   bool is_empty = false;
   std::uint64_t filesystem = 0;
   std::string owner = {};  ///< The second line of the marker. Versions before 0.4 wrote none.
+  DeviceKind kind = {};
 };
 
 /// This is a further disk of a node. It has its own threads, so a disk that hangs stops no other.

@@ -2,15 +2,20 @@
 // What a filesystem is asked for and answers: the words that its interface (filesystem.h) and the classes behind it
 // share. Plain values.
 
+#include <array>
 #include <compare>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "fuse/fs/ino.h"
 #include "proto/base/range_set.h"
+#include "proto/base/result.h"
+#include "proto/base/runtime.h"
 #include "proto/base/tunable.h"
+#include "proto/wire/table_id.h"
 #include "proto/wire/tree.pb.h"
 
 namespace chordfs {
@@ -79,6 +84,15 @@ struct DirectoryEntry {
   std::optional<wire::Attr> attr;
   bool last = false;  ///< No entry came after it when the directory was read.
 };
+
+/// This is for moving a file's blocks to its storage class.
+struct MigrationHooks {
+  /// This may wait before each block is copied. Its error ends the migration.
+  std::function<awaitable<Result<void>>(ClassNumber)> before_copy = {};
+  std::function<void(std::uint64_t bytes)> moved = {};
+};
+/// So many bytes of a file lie in blocks of each storage class.
+using BytesByClass = std::array<std::uint64_t, kClassesMax>;
 
 struct Usage {
   std::uint64_t bytes_total = 0, bytes_free = 0, inodes = 0;

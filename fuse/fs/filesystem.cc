@@ -7,6 +7,7 @@
 #include "fuse/fs/data/copying.h"
 #include "fuse/fs/data/directory_read_ahead.h"
 #include "fuse/fs/data/holes.h"
+#include "fuse/fs/data/migration.h"
 #include "fuse/fs/data/reader.h"
 #include "fuse/fs/data/write_behind.h"
 #include "fuse/fs/entries/access_times.h"
@@ -54,6 +55,12 @@ class FileSystem::Impl {
     co_return co_await std::move(change);
   }
 
+  awaitable<Result<void>> administer(Ino ino, wire::Step step) {
+    CO_TRY(const auto answer, co_await core.metadata.transact_step(std::move(step), ino));
+    core.attrs.note_change(answer);
+    co_return Result<void>();
+  }
+
   Result<void> final_flush;
   fs::Memos no_memos;
   fs::Core core;
@@ -62,6 +69,7 @@ class FileSystem::Impl {
   fs::FileLocks locks{core, writes};
   fs::Coherence coherence{core, writes, locks, quotas};
   fs::Defragmenter defragmenter{core, writes.compactor()};
+  fs::Migration migration{core, writes.compactor()};
   fs::Reader reader{core, defragmenter};
   fs::DirectoryReadAhead read_ahead{core, reader};
   fs::Attributes attributes{core, writes, read_ahead};
@@ -249,9 +257,19 @@ awaitable<Result<void>> FileSystem::set_limit(wire::SetQuota limit) {
   const auto dir = limit.dir();
   wire::Step step;
   *step.mutable_set_quota() = std::move(limit);
-  CO_TRY(const auto answer, co_await impl_->core.metadata.transact_step(std::move(step), dir));
-  impl_->core.attrs.note_change(answer);
-  co_return Result<void>();
+  return impl_->administer(dir, std::move(step));
+}
+awaitable<Result<void>> FileSystem::set_class(wire::SetClass change) {
+  const auto ino = change.ino();
+  wire::Step step;
+  *step.mutable_set_class() = std::move(change);
+  return impl_->administer(ino, std::move(step));
+}
+awaitable<Result<void>> FileSystem::migrate(Ino ino, MigrationHooks hooks) {
+  return impl_->if_writable<void>({ino, ino}, impl_->migration.migrate(ino, std::move(hooks)));
+}
+awaitable<Result<BytesByClass>> FileSystem::bytes_by_class(Ino ino) {
+  return impl_->migration.count(ino);
 }
 awaitable<Result<void>> FileSystem::check_writable(Ino ino) {
   if (is_in_snapshot(ino)) co_return Error{Errc::read_only, "a snapshot cannot be changed"};

@@ -195,11 +195,16 @@ class FileSystem {
   /// A program has read this file, directory or symbolic link.
   void accessed(Ino ino);
 
-  /// Of the ring, or of the quotas that this inode lies below.
+  /// Of the inode's storage class, or of the quotas that this inode lies below.
   awaitable<Result<Usage>> usage(Ino ino = kRootIno);
 
   /// Sets a directory's quota, or makes it read-only.
   awaitable<Result<void>> set_limit(wire::SetQuota limit);
+  /// Sets the storage class of an inode, and moves no data.
+  awaitable<Result<void>> set_class(wire::SetClass change);
+  /// Moves the blocks of a file to its storage class (fs/data/migration.h).
+  awaitable<Result<void>> migrate(Ino ino, MigrationHooks hooks = {});
+  awaitable<Result<BytesByClass>> bytes_by_class(Ino ino);
   /// Fails with read_only in a snapshot or a mirror.
   awaitable<Result<void>> check_writable(Ino ino);
 

@@ -18,9 +18,9 @@ namespace chordfs {
 
 namespace {
 
-wire::GetBlock part_of(ArcNumber arc, const std::string& block, std::uint32_t offset, std::uint32_t length) {
+wire::GetBlock part_of(TableId id, const std::string& block, std::uint32_t offset, std::uint32_t length) {
   wire::GetBlock part;
-  part.set_arc(arc);
+  part.set_table(id.number());
   part.set_block(block);
   part.set_offset(offset);
   part.set_length(length);
@@ -59,35 +59,36 @@ BlockClient::BlockClient(const Client& client, Router& router)
     : client_(client), router_(router), health_(router.health()), calls_(router.runtime()) {}
 
 void BlockClient::learn(const wire::Reply& reply) {
-  for (const auto& node : reply.full()) full_until_[node.node()] = router_.runtime().now() + kFullNodeAvoidedFor;
+  for (const auto& node : reply.full())
+    full_until_[{reply.full_class(), node.node()}] = router_.runtime().now() + kFullNodeAvoidedFor;
   for (const auto& node : reply.leases().unheard()) health_.note_unheard(node, kUnheardNodeAvoidedFor);
   if (reply.has_placement()) take_table(reply.placement());
 }
 
 void BlockClient::take_table(const wire::Placement& placement) {
   auto table = PlacementTable::parse(placement);
-  if (!table) return;
-  is_erasure_coded_ = table->layout.is_coded();
+  if (!table || !table->id.is_among(client_.arcs().count())) return;
+  is_erasure_coded_[table->id.storage_class()] = table->layout.is_coded();
   table_nodes_.share(table->nodes);
-  const auto arc = table->arc;
+  const auto id = table->id;
   const auto bytes = sizeof(PlacementTable) + table->nodes.size() * kTableBytesPerNode +
                      2 * sizeof(NodeIndex) * kBuckets * table->layout.width();
-  tables_.put(arc, std::make_shared<const PlacementTable>(*std::move(table)), bytes);
+  tables_.put(id, std::make_shared<const PlacementTable>(*std::move(table)), bytes);
 }
 
-BlockClient::Table BlockClient::table_of(ArcNumber arc) {
-  const auto* known = tables_.find(arc);
+BlockClient::Table BlockClient::table_of(TableId id) {
+  const auto* known = tables_.find(id);
   return known == nullptr ? nullptr : *known;
 }
 
 int BlockClient::placement_cost(std::string_view block) {
   std::erase_if(full_until_, [now = router_.runtime().now()](const auto& one) { return one.second <= now; });
   if (full_until_.empty() && health_.suspects().empty()) return 0;
-  const auto table = table_of(client_.arc_of_block(block));
+  const auto table = table_of(client_.table_of_block(block));
   if (!table) return 1;
   const auto is_in_the_way = [&](NodeIndex node) {
     const auto& peer = table->nodes[node].peer();
-    return full_until_.contains(peer.node()) || health_.silent_for(peer);
+    return full_until_.contains({table->id.storage_class(), peer.node()}) || health_.silent_for(peer);
   };
   const auto& row = table->row_of(block);
   // If every node has a fragment of each block, no identifier avoids any of them.
@@ -99,8 +100,8 @@ bool BlockClient::is_avoided(const wire::Peer& node) {
   return health_.has_faults() && (health_.is_suspect(node) || health_.is_slow(endpoint_of(node)));
 }
 
-BlockClient::Route BlockClient::route_for(ArcNumber arc, std::string_view block, std::size_t block_length) {
-  Route route{table_of(arc)};
+BlockClient::Route BlockClient::route_for(TableId id, std::string_view block, std::size_t block_length) {
+  Route route{table_of(id)};
   if (!route.table) return route;
   const auto& row = route.table->row_of(block);
   const auto holders = route.table->layout.codes(block_length) ? row.slots() : row.holders();
@@ -210,45 +211,44 @@ awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted, Rou
   }
   REACHED_IF(route.table, "block request falls back to the leader");
   wanted.set_direct(false);
-  co_return co_await router_.call_arc(wanted.arc(), request);
+  co_return co_await router_.call_arc(table_in(wanted).arc(), request);
 }
 
 awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents, KnownCrc crc) {
-  auto arc = client_.arc_of_block(block);
-  if (contents.size() >= kReferredBytesMin && !table_of(arc)) {
+  const auto id = client_.table_of_block(block);
+  if (contents.size() >= kReferredBytesMin && !table_of(id)) {
     // Otherwise the block might go to a former leader first, and from the leader to a holder.
     Request question;
-    question.header.mutable_query()->set_arc(arc);
-    question.header.mutable_query()->mutable_query()->mutable_get_placement();
-    auto reply = co_await router_.call_arc(arc, std::move(question));
+    question.header.mutable_query()->set_arc(id.arc());
+    question.header.mutable_query()->mutable_query()->mutable_get_placement()->set_storage_class(id.storage_class());
+    auto reply = co_await router_.call_arc(id.arc(), std::move(question));
     if (reply.code() == Errc::unavailable) co_return reply.error();
     if (reply && reply->header.query().has_placement()) take_table(reply->header.query().placement());
   }
   Request request;
   auto& put = *request.header.mutable_put_block();
-  put.set_arc(arc);
+  put.set_table(id.number());
   put.set_crc(crc ? *crc : crc32c(contents.view()));
   put.set_block(std::move(block));
   request.payload = std::move(contents);
   const auto bytes = request.payload.size();
-  CO_TRY_VOID(
-      co_await call(request, put, ranked(route_for(arc, put.block(), bytes), PeerHealth::Transfer::put, bytes)));
+  CO_TRY_VOID(co_await call(request, put, ranked(route_for(id, put.block(), bytes), PeerHealth::Transfer::put, bytes)));
   co_return Result<void>();
 }
 
 awaitable<Result<Bytes>> BlockClient::get_block(std::string block, std::uint32_t offset, std::uint32_t length,
                                                 BlockFacts known) {
-  auto arc = client_.arc_of_block(block);
+  const auto id = client_.table_of_block(block);
   ++router_.runtime().counts().of(kBlocksAskedFor);
   const auto attempt = [&](bool may_be_referred) {
-    auto route = ranked(route_for(arc, block, known.length), PeerHealth::Transfer::read, length);
+    auto route = ranked(route_for(id, block, known.length), PeerHealth::Transfer::read, length);
     const bool is_coded = route.table && route.table->layout.codes(known.length) && length > 0 && offset < known.length;
-    auto get = part_of(arc, block, offset, length);
+    auto get = part_of(id, block, offset, length);
     get.set_may_refer(may_be_referred);
     return is_coded ? read_fragments(std::move(get), std::move(route), known)
                     : read(std::move(get), std::move(route), known);
   };
-  const bool may_be_referred = !table_of(arc) && std::min(length, known.length) >= kReferredBytesMin;
+  const bool may_be_referred = !table_of(id) && std::min(length, known.length) >= kReferredBytesMin;
   CO_TRY(auto range, co_await attempt(may_be_referred));
   if (range.is_referral) {
     REACHED("block read is referred to a holder");
@@ -256,15 +256,15 @@ awaitable<Result<Bytes>> BlockClient::get_block(std::string block, std::uint32_t
   }
   const bool is_whole = offset == 0 && length >= known.length;
   if (!range.is_foreign && (!is_whole || !known.crc || *known.crc == range.crc)) co_return std::move(range.bytes);
-  CO_TRY(const auto whole, co_await find_matching(arc, std::move(block), known));
+  CO_TRY(const auto whole, co_await find_matching(id, std::move(block), known));
   co_return whole.slice(offset, length);
 }
 
 /// The whole block is read because only then does a node notice that its fragments do not belong together.
-awaitable<Result<Bytes>> BlockClient::find_matching(ArcNumber arc, std::string block, BlockFacts known) {
-  const auto holders = route_for(arc, block, known.length);
+awaitable<Result<Bytes>> BlockClient::find_matching(TableId id, std::string block, BlockFacts known) {
+  const auto holders = route_for(id, block, known.length);
   for (const auto node : holders.nodes) {
-    auto whole = co_await read(part_of(arc, block, 0, kBlockBytesMax), {holders.table, std::vector(1, node)}, known);
+    auto whole = co_await read(part_of(id, block, 0, kBlockBytesMax), {holders.table, std::vector(1, node)}, known);
     if (whole.code() == Errc::cancelled) co_return whole.error();
     if (whole && !whole->is_foreign && known.crc.value_or(whole->crc) == whole->crc) co_return std::move(whole->bytes);
   }
@@ -280,7 +280,7 @@ awaitable<Result<BlockClient::Checked>> BlockClient::read(wire::GetBlock get, Ro
   co_await IoThreads::compute(reply.payload.size(), [&] { crc = crc32c(reply.payload.view()); });
   if (crc != reply.header.block().crc())
     co_return Error{Errc::corrupt,
-                    fmt::format("block {} of arc {} was corrupted in transit", hex(wanted.block()), wanted.arc())};
+                    fmt::format("block {} of arc {} was corrupted in transit", hex(wanted.block()), table_in(wanted))};
   co_return Checked{std::move(reply.payload), reply.header.block().crc(),
                     wanted.may_refer() && reply.header.block().referred(),
                     describes_another_block(reply.header.block(), known)};
@@ -305,7 +305,7 @@ awaitable<Result<BlockClient::Checked>> BlockClient::read_fragments(wire::GetBlo
     if (const auto holder = std::ranges::find(own.nodes, holders[i]);
         holder != own.nodes.end() && !is_avoided(table.nodes[*holder].peer()))
       std::rotate(own.nodes.begin(), holder, holder + 1);
-    CO_TRY(auto part, co_await read(part_of(get.arc(), get.block(), from, std::min(begin + each, end) - from),
+    CO_TRY(auto part, co_await read(part_of(table_in(get), get.block(), from, std::min(begin + each, end) - from),
                                     std::move(own), known));
     is_foreign = is_foreign || part.is_foreign;
     runs[i] = std::move(part.bytes);
@@ -321,22 +321,22 @@ awaitable<Result<BlockClient::Checked>> BlockClient::read_fragments(wire::GetBlo
 
 awaitable<Result<std::uint32_t>> BlockClient::copy_block(std::string block, std::string from, std::uint32_t offset,
                                                          std::uint32_t length) {
-  auto arc = client_.arc_of_block(block);
+  const auto id = client_.table_of_block(block);
   Request request;
   auto& put = *request.header.mutable_put_block();
-  put.set_arc(arc);
+  put.set_table(id.number());
   put.set_block(std::move(block));
-  *put.mutable_from() = part_of(client_.arc_of_block(from), from, offset, length);
+  *put.mutable_from() = part_of(client_.table_of_block(from), from, offset, length);
   CO_TRY(auto reply,
-         co_await call(request, put, ranked(route_for(arc, put.block(), length), PeerHealth::Transfer::put, length)));
+         co_await call(request, put, ranked(route_for(id, put.block(), length), PeerHealth::Transfer::put, length)));
   co_return reply.header.block().crc();
 }
 
-awaitable<Result<void>> BlockClient::drop_blocks(ArcNumber arc, std::vector<std::string> blocks) {
+awaitable<Result<void>> BlockClient::drop_blocks(TableId id, std::vector<std::string> blocks) {
   Request request;
-  request.header.mutable_drop_block()->set_arc(arc);
+  request.header.mutable_drop_block()->set_table(id.number());
   for (auto& block : blocks) request.header.mutable_drop_block()->add_blocks(std::move(block));
-  CO_TRY_VOID(co_await router_.call_arc(arc, std::move(request)));
+  CO_TRY_VOID(co_await router_.call_arc(id.arc(), std::move(request)));
   co_return Result<void>();
 }
 

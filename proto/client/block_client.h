@@ -28,13 +28,13 @@ class BlockClient {
   /// Takes the placement table and the full nodes from a reply.
   void learn(const wire::Reply& reply);
   int placement_cost(std::string_view block);
-  bool is_erasure_coded() const { return is_erasure_coded_; }
+  bool is_erasure_coded(ClassNumber storage_class) const { return is_erasure_coded_[storage_class]; }
 
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc);
   awaitable<Result<Bytes>> get_block(std::string block, std::uint32_t offset, std::uint32_t length, BlockFacts known);
   awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
                                               std::uint32_t length);
-  awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks);
+  awaitable<Result<void>> drop_blocks(TableId id, std::vector<std::string> blocks);
 
  private:
   using Table = std::shared_ptr<const PlacementTable>;
@@ -51,10 +51,10 @@ class BlockClient {
   static constexpr std::size_t kTablesBytesMax = 32U << 20;
 
   void take_table(const wire::Placement& placement);
-  Table table_of(ArcNumber arc);
+  Table table_of(TableId id);
   /// Returns true if a fragment is sooner rebuilt from parity than read from this node.
   bool is_avoided(const wire::Peer& node);
-  Route route_for(ArcNumber arc, std::string_view block, std::size_t block_length);
+  Route route_for(TableId id, std::string_view block, std::size_t block_length);
   /// Puts the holders in the order in which they are tried.
   Route ranked(Route route, PeerHealth::Transfer kind, std::size_t bytes);
   awaitable<Result<Reply>> call_holder(wire::Peer holder, Request request);
@@ -68,7 +68,7 @@ class BlockClient {
   awaitable<Result<Checked>> read(wire::GetBlock get, Route route, BlockFacts known);
   awaitable<Result<Checked>> read_fragments(wire::GetBlock get, Route route, BlockFacts known);
   /// Asks one holder after the other for the whole block, until one has the contents that the map describes.
-  awaitable<Result<Bytes>> find_matching(ArcNumber arc, std::string block, BlockFacts known);
+  awaitable<Result<Bytes>> find_matching(TableId id, std::string block, BlockFacts known);
 
   const Client& client_;
   Router& router_;
@@ -76,11 +76,11 @@ class BlockClient {
   HedgeBudget hedges_;
   /// A holder that answers pings gets so long. Then the request goes through the arc's leader.
   AdaptiveTimeout timeout_{1s, 8s};
-  Lru<ArcNumber, Table> tables_{kTablesBytesMax};
+  Lru<TableId, Table> tables_{kTablesBytesMax};
   TableNodePool table_nodes_;
-  std::map<std::string, Time> full_until_;
+  std::map<std::pair<ClassNumber, std::string>, Time> full_until_;
   std::multiset<std::string> putting_;  ///< This has a node once for each large put that it has not answered.
-  bool is_erasure_coded_ = false;
+  ClassSet is_erasure_coded_;
   TaskGroup calls_;  ///< The loser of a hedged call outlasts its caller.
 };
 

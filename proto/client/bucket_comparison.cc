@@ -22,7 +22,7 @@ BucketComparison::BucketComparison(Runtime& runtime, std::shared_ptr<const Place
 awaitable<Result<wire::BucketsReply>> BucketComparison::ask(NodeIndex node, bool list) {
   Request request;
   auto& wanted = *request.header.mutable_buckets();
-  wanted.set_arc(table_->arc);
+  wanted.set_table(table_->id.number());
   wanted.set_version(table_->version);
   wanted.set_to(table_->nodes[node].peer().node());
   wanted.set_buckets(bitmap_of(sources_.at(node).buckets));

@@ -2,7 +2,6 @@
 
 #include <limits>
 
-#include "proto/wire/block_id.h"
 #include "proto/wire/limits.h"
 
 namespace chordfs {
@@ -14,12 +13,12 @@ std::uint64_t Client::new_ino(ArcNumber arc) {
   return next_ino_++ | (bits == 0 ? 0 : std::uint64_t{arc} << (64 - bits));
 }
 
-std::string Client::new_block(std::uint64_t ino) {
+std::string Client::new_block(std::uint64_t ino, ClassNumber storage_class) {
   constexpr int kCandidatesMax = 32;
   std::string best;
   int least = std::numeric_limits<int>::max();
   for (int candidate = 0; candidate < kCandidatesMax && least > 0; ++candidate) {
-    auto block = block_id(ino, last_session(), next_block_++);
+    auto block = block_id(ino, last_session(), next_block_++, storage_class);
     const auto cost = placement_cost(block);
     if (cost >= least) continue;
     least = cost;
@@ -65,9 +64,9 @@ bool Client::may_name(std::string_view block) const {
   return session_of_block(block) == last_session();
 }
 
-awaitable<Result<RingSpace>> Client::recent_space() {
+awaitable<Result<RingSpace>> Client::recent_space(ClassNumber storage_class) {
   CO_TRY(const auto nodes, co_await walk());
-  co_return space_of(nodes);
+  co_return space_of(nodes, storage_class);
 }
 
 }  // namespace chordfs

@@ -23,6 +23,7 @@
 #include "proto/cluster/cluster_map.h"
 #include "proto/id/id.h"
 #include "proto/rpc/transport.h"
+#include "proto/wire/block_id.h"
 
 namespace chordfs {
 
@@ -155,13 +156,14 @@ class Client {
   }
   /// A block's arc: that of the hash of its identifier.
   ArcNumber arc_of_block(std::string_view block) const { return arcs().arc_of(Id::hash(block)); }
+  TableId table_of_block(std::string_view block) const { return {arc_of_block(block), class_of_block(block)}; }
   ArcNumber random_arc() { return static_cast<ArcNumber>(runtime().below(arcs().count())); }
   /// A new inode number of this arc: its top bits are the arc; never 0 or the root's. The rest counts on from a random
   /// number, so that inodes that are made together lie together on the nodes' disks.
   std::uint64_t new_ino(ArcNumber arc);
   /// The identifier of a new block of this inode, which this session alone may name. Needs a session. It avoids
   /// identifiers whose holders are known to be full or silent.
-  std::string new_block(std::uint64_t ino);
+  std::string new_block(std::uint64_t ino, ClassNumber storage_class = kDefaultClass);
   /// Goes on with block numbers at a random place. Before feature::kFinalBlockDeath, `chordfs recover` can give a
   /// session the number of an earlier one.
   void skip_block_numbers();
@@ -175,8 +177,8 @@ class Client {
   virtual void report_low_water_mark(std::function<std::uint64_t()> /*mark*/) {}
   /// Returns 0 if nothing speaks against the holders of this block, and more the more does.
   virtual int placement_cost(std::string_view block) = 0;
-  /// Returns true if the last placement table that has arrived has an erasure code. This is only a hint.
-  virtual bool is_erasure_coded() const = 0;
+  /// Returns true if the last placement table of the class that has arrived has an erasure code. This is only a hint.
+  virtual bool is_erasure_coded(ClassNumber storage_class) const = 0;
   /// False: the block was made for a session that is over, and has to be stored anew under another identifier.
   bool may_name(std::string_view block) const;
 
@@ -266,8 +268,8 @@ class Client {
   /// CRC-32C.
   virtual awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
                                                       std::uint32_t length) = 0;
-  /// Proposes to delete blocks of one arc that this client has stored. The nodes keep those that a file names.
-  virtual awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks) = 0;
+  /// Proposes to delete blocks of one table that this client has stored. The nodes keep those that a file names.
+  virtual awaitable<Result<void>> drop_blocks(TableId table, std::vector<std::string> blocks) = 0;
 
   /// The ring's changes may be acknowledged before they are synced: call sync() where a program asked for it.
   virtual bool relaxed() const = 0;
@@ -291,7 +293,7 @@ class Client {
   /// Every node of the ring, found by walking the successors all the way round, with what each says of itself.
   virtual awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks = false) = 0;
   /// This is for a call of a program. It may be a few seconds old, and leave out a node that is slow.
-  virtual awaitable<Result<RingSpace>> recent_space();
+  virtual awaitable<Result<RingSpace>> recent_space(ClassNumber storage_class);
 
  protected:
   /// A resumed process calls this, so that its blocks get other identifiers than those of its predecessors.

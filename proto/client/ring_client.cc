@@ -26,12 +26,12 @@ awaitable<Result<std::vector<wire::Status>>> RingClient::walk(bool with_blocks) 
   return router_.walk(std::move(request));
 }
 
-awaitable<Result<RingSpace>> RingClient::recent_space() {
+awaitable<Result<RingSpace>> RingClient::recent_space(ClassNumber storage_class) {
   // The same call may also wait for a new leader, and a node's failure must delay it by less than 3 s in all.
   constexpr Duration kLeaderWaitMax = 500ms, kStragglerWaitMax = 1s;
   if (const auto leader = space_from_ ? space_from_ : router_.leader_of(0); leader && !health().is_suspect(*leader)) {
     Request request;
-    request.header.mutable_space();
+    request.header.mutable_space()->set_storage_class(storage_class);
     const auto reply = answered(co_await router_.call(*leader, std::move(request), kLeaderWaitMax));
     if (reply) co_return RingSpace{reply->header.ring_space().total(), reply->header.ring_space().free()};
   }
@@ -39,7 +39,7 @@ awaitable<Result<RingSpace>> RingClient::recent_space() {
   for (const auto& node : nodes)
     if (!node.arcs().empty() && node.arcs(0).arc() == 0 && node.arcs(0).has_leader())
       space_from_ = endpoint_of(node.arcs(0).leader());
-  co_return space_of(nodes);
+  co_return space_of(nodes, storage_class);
 }
 
 awaitable<Result<std::vector<wire::Status>>> RingClient::walk_with_placement(bool with_blocks) {

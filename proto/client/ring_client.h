@@ -61,7 +61,7 @@ class RingClient : public Client {
   bool is_overloaded() override { return router_.health().is_overloaded(); }
   awaitable<Result<Location>> locate(Id id) override { return router_.locate(id); }
   awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks) override;
-  awaitable<Result<RingSpace>> recent_space() override;
+  awaitable<Result<RingSpace>> recent_space(ClassNumber storage_class) override;
   /// Does what walk() does, and also asks for the placement tables and for what each node lacks.
   awaitable<Result<std::vector<wire::Status>>> walk_with_placement(bool with_blocks = false);
 
@@ -98,7 +98,7 @@ class RingClient : public Client {
   void watch_orphans(const OrphanWatch& call) override { session_.watch_orphans(call); }
 
   int placement_cost(std::string_view block) override { return blocks_.placement_cost(block); }
-  bool is_erasure_coded() const override { return blocks_.is_erasure_coded(); }
+  bool is_erasure_coded(ClassNumber storage_class) const override { return blocks_.is_erasure_coded(storage_class); }
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) override {
     return blocks_.put_block(std::move(block), std::move(contents), crc);
   }
@@ -110,8 +110,8 @@ class RingClient : public Client {
                                               std::uint32_t length) override {
     return blocks_.copy_block(std::move(block), std::move(from), offset, length);
   }
-  awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks) override {
-    return blocks_.drop_blocks(arc, std::move(blocks));
+  awaitable<Result<void>> drop_blocks(TableId table, std::vector<std::string> blocks) override {
+    return blocks_.drop_blocks(table, std::move(blocks));
   }
 
  private:

@@ -74,7 +74,7 @@ awaitable<Result<wire::Status>> Router::status_of(Endpoint node, wire::StatusReq
       if (page.peer().node() != status.peer().node())
         co_return Error{Errc::unreachable, "another node has its address"};
       status.mutable_arcs()->MergeFrom(page.arcs());
-      status.mutable_blocks()->mutable_arcs()->MergeFrom(page.blocks().arcs());
+      status.mutable_blocks()->mutable_surveys()->MergeFrom(page.blocks().surveys());
       status.mutable_blocks()->mutable_tables()->MergeFrom(page.blocks().tables());
       status.set_files_total(status.files_total() + page.files_total());
     }

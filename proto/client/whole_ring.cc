@@ -10,6 +10,7 @@
 #include "proto/wire/posix/names.h"
 #include "proto/wire/settings.h"
 #include "proto/wire/steps.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs {
 
@@ -27,10 +28,10 @@ awaitable<Result<wire::Inode>> read_inode(Client& client, std::uint64_t ino) {
 }
 }  // namespace
 
-awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& client, ArcNumber arc) {
+awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& client, TableId id) {
   wire::Query query;
-  query.mutable_get_placement();
-  const auto answer = co_await client.query(arc, std::move(query));
+  query.mutable_get_placement()->set_storage_class(id.storage_class());
+  const auto answer = co_await client.query(id.arc(), std::move(query));
   // Version 0.2 does not know the question.
   if (!answer && answer.code() != Errc::bad_message) co_return answer.error();
   if (!answer || !answer->has_placement()) co_return nullptr;
@@ -75,6 +76,7 @@ awaitable<Result<wire::RingSettings>> change_settings(RingClient& client,
     auto& wanted = *operation.mutable_put_settings()->mutable_settings() = before;
     CO_TRY_VOID(change(wanted));
     CO_TRY_VOID(check_settings(wanted));
+    CO_TRY_VOID(check_classes(wanted.classes()));
     if (wanted.SerializeAsString() == before.SerializeAsString()) co_return before;
     auto answer = accepted(co_await client.operate(0, std::move(operation)));
     if (answer) co_return std::move(*answer->mutable_settings());
@@ -90,6 +92,19 @@ awaitable<Result<void>> require_feature(Client& client, Feature feature) {
   if (!roster) co_return needs_upgrade(roster.error());
   if (!supports(roster->level(), feature)) co_return needs_upgrade({Errc::bad_message, ""});
   co_return Result<void>();
+}
+
+awaitable<Result<StorageClasses>> read_classes(Client& client) {
+  CO_TRY(auto settings, co_await read_settings(client));
+  wire::Query query;
+  query.mutable_get_roster();
+  const auto answer = co_await client.query(0, std::move(query));
+  if (!answer) co_return needs_upgrade(answer.error());
+  auto classes = std::move(*settings.mutable_classes());
+  append_missing(classes, answer->roster().classes());
+  for (auto& one : classes) one.clear_has_data();
+  extend_classes(classes, 1);
+  co_return classes;
 }
 
 awaitable<Result<Members>> list_members(RingClient& client) {

@@ -11,6 +11,7 @@
 #include "proto/client/ring_client.h"
 #include "proto/wire/layout.h"
 #include "proto/wire/placement_table.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs {
 
@@ -33,14 +34,17 @@ awaitable<Result<void>> ask_for_verify(RingClient& client);
 /// Keeps what `chordfs verify` has found since then. `is_complete`: it has examined everything.
 awaitable<Result<void>> note_verify(RingClient& client, std::uint64_t lost_blocks, bool is_complete);
 
+/// Returns the storage classes of the settings, followed by those that only the roster knows.
+awaitable<Result<StorageClasses>> read_classes(Client& client);
+
 struct Members {
   std::vector<wire::Member> members;
   std::vector<wire::Invite> invites;
 };
 awaitable<Result<Members>> list_members(RingClient& client);
 
-/// Returns null if the arc has no table, so that its members keep its blocks.
-awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& client, ArcNumber arc);
+/// Returns null if there is no such table yet. Until then the members of an arc keep its blocks of the default class.
+awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& client, TableId id);
 
 /// With `die` the arcs also see to it that no file names the other blocks later, as far as they can.
 enum class OtherBlocks : std::uint8_t { stay, die };

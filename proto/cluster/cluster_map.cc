@@ -30,24 +30,36 @@ class SharedPools {
 
   /// Gives the node its part of the space that it reports.
   void apply(const wire::Status& status, ClusterNode& node) const {
-    std::uint64_t total = 0, free = 0, stored = 0;
-    bool is_shared = false;
-    for (const auto& disk : status.blocks().disks()) {
-      if (disk.state() != "active") continue;
-      const auto found = nodes_.find({status.host(), disk.pool()});
-      const auto sharers = found == nodes_.end() ? 1 : found->second.size();
-      is_shared = is_shared || sharers > 1;
-      total += disk.total() / sharers;
-      free += disk.free() / sharers;
-      stored += disk.block_bytes();
+    if (const auto share = share_of(status, {})) {
+      node.total = std::min(node.total, share->total());
+      node.free = std::min(node.free, share->free());
+      node.weight = std::min(node.weight, share->weight());
     }
-    if (!is_shared) return;
-    node.total = std::min(node.total, total);
-    node.free = std::min(node.free, free);
-    node.weight = std::min(node.weight, stored + free);
+    for (auto& tag : node.tags)
+      if (const auto share = share_of(status, tag.tag())) {
+        tag.set_total(std::min(tag.total(), share->total()));
+        tag.set_free(std::min(tag.free(), share->free()));
+        tag.set_weight(std::min(tag.weight(), std::max<std::uint64_t>(share->weight(), 1)));
+      }
   }
 
  private:
+  /// Returns nothing if the node shares none of its disks of this tag. The empty tag stands for all.
+  std::optional<wire::TagSpace> share_of(const wire::Status& status, std::string_view tag) const {
+    wire::TagSpace share;
+    bool is_shared = false;
+    for (const auto& disk : status.blocks().disks()) {
+      if (disk.state() != "active" || (!tag.empty() && disk.tag().name() != tag)) continue;
+      const auto found = nodes_.find({status.host(), disk.pool()});
+      const auto sharers = found == nodes_.end() ? 1 : found->second.size();
+      is_shared = is_shared || sharers > 1;
+      share.set_total(share.total() + (disk.total() / sharers));
+      share.set_free(share.free() + (disk.free() / sharers));
+      share.set_weight(share.weight() + disk.block_bytes() + (disk.free() / sharers));
+    }
+    return is_shared ? std::optional(std::move(share)) : std::nullopt;
+  }
+
   std::map<std::pair<std::string, std::uint64_t>, std::set<const wire::Status*>> nodes_;
 };
 
@@ -82,6 +94,7 @@ void take_status(ClusterNode& node, const wire::Status& status) {
   node.weight = status.blocks().weight();
   node.total = status.disk_total();
   node.free = status.disk_free();
+  node.tags = status.blocks().tags();
 }
 
 }  // namespace
@@ -89,7 +102,8 @@ void take_status(ClusterNode& node, const wire::Status& status) {
 ClusterMap ClusterMap::of(const wire::Roster& roster, std::int64_t now) {
   ClusterMap map{.replicas = std::max<std::size_t>(roster.replicas(), 1),
                  .layout = Layout::from_number(roster.layout()).value_or(Layout()),
-                 .roster = roster.number()};
+                 .roster = roster.number(),
+                 .classes = roster.classes()};
   for (const auto& listed : roster.nodes()) {
     if (listed.state() == wire::Roster::FORGOTTEN && !listed.is_reported()) continue;
     auto& node = map.nodes.emplace_back(ClusterNode{.identity = listed.peer().node(),
@@ -99,7 +113,8 @@ ClusterMap ClusterMap::of(const wire::Roster& roster, std::int64_t now) {
                                                     .is_fenced = listed.fenced(),
                                                     .is_replaced = listed.is_replaced(),
                                                     .has_failed_disk = listed.has_failed_disk(),
-                                                    .weight = listed.weight()});
+                                                    .weight = listed.weight(),
+                                                    .tags = listed.tags()});
     if (listed.state() == wire::Roster::LEAVING) {
       node.state = NodeState::leaving;
     } else if (listed.state() != wire::Roster::IN) {
@@ -116,6 +131,7 @@ ClusterMap ClusterMap::of(const std::vector<wire::Status>& statuses) {
   auto map = newest == statuses.end() ? ClusterMap() : of(newest->roster(), newest->clock());
   map.replicas = static_cast<std::size_t>(std::max(replicas_in(statuses), 1));
   map.layout = layout_in(statuses);
+  map.classes = classes_in(statuses);
 
   std::map<std::string, std::size_t> listed;
   for (const auto& node : map.nodes) listed.emplace(node.identity, listed.size());
@@ -156,6 +172,25 @@ std::size_t ClusterMap::count_answering() const {
   return static_cast<std::size_t>(std::ranges::count_if(nodes, &ClusterNode::answers));
 }
 
+ClusterMap ClusterMap::for_class(ClassNumber number) const {
+  ClusterMap map{.nodes = nodes, .replicas = replicas, .layout = layout, .roster = roster};
+  const auto& wanted = listed_class(classes, number);
+  if (wanted.replicas() != 0) {
+    map.replicas = wanted.replicas();
+    map.layout = Layout::from_number(wanted.layout()).value_or(Layout());
+  }
+  if (wanted.tag().empty()) return map;
+  for (auto& node : map.nodes) {
+    const auto* found = find_tag(node.tags, wanted.tag());
+    const auto& space = found == nullptr ? wire::TagSpace::default_instance() : *found;
+    node.weight = space.weight();
+    node.total = space.total();
+    node.free = space.free();
+  }
+  std::erase_if(map.nodes, [](const ClusterNode& node) { return node.weight == 0; });
+  return map;
+}
+
 bool ClusterMap::lacks_capacity() const {
   return std::ranges::any_of(nodes, [](const ClusterNode& node) {
     return node.state == NodeState::out ? !node.is_fenced && !node.is_replaced : node.has_failed_disk;
@@ -187,14 +222,42 @@ Layout layout_in(const std::vector<wire::Status>& statuses) {
   return latest == statuses.end() ? Layout() : Layout::from_number(latest->blocks().layout()).value_or(Layout());
 }
 
-RingSpace space_of(const std::vector<wire::Status>& statuses) {
+StorageClasses classes_in(const std::vector<wire::Status>& statuses) {
+  const auto latest =
+      std::ranges::max_element(statuses, {}, [](const auto& one) { return one.blocks().classes_roster(); });
+  auto classes = latest == statuses.end() ? StorageClasses() : latest->blocks().classes();
+  for (const auto& status : statuses)
+    for (int number = 0; number < std::min(classes.size(), status.blocks().usage_size()); ++number)
+      if (has_blocks(status.blocks().usage(number))) classes[number].set_has_data(true);
+  return classes;
+}
+
+wire::ClassUsage usage_in(const wire::BlockStatus& blocks, ClassNumber number) {
+  if (std::cmp_less(number, blocks.usage_size())) return blocks.usage(static_cast<int>(number));
+  wire::ClassUsage usage;
+  if (number != kDefaultClass) return usage;
+  usage.set_blocks(blocks.blocks());
+  usage.set_bytes(blocks.bytes());
+  usage.set_missing(blocks.missing());
+  *usage.mutable_fragments() = blocks.fragments();
+  *usage.mutable_codable_bytes() = blocks.codable_bytes();
+  return usage;
+}
+
+RingSpace space_of(const std::vector<wire::Status>& statuses, ClassNumber number) {
+  const auto whole = ClusterMap::of(statuses);
   RingSpace space;
   std::uint64_t trash = 0;
   for (const auto& status : statuses) {
-    trash += status.trash_bytes();
     space.inodes += status.files_total();
+    if (class_tag(whole.classes, number).empty()) {
+      trash += status.trash_bytes();
+      continue;
+    }
+    for (ClassNumber other = 0; other < count_classes(whole.classes); ++other)
+      trash += covers_disks(whole.classes, number, other) ? usage_in(status.blocks(), other).trash_bytes() : 0;
   }
-  auto map = ClusterMap::of(statuses);
+  auto map = whole.for_class(number);
   std::erase_if(map.nodes, [](const ClusterNode& node) { return !node.answers; });
   space.bytes_total = map.what_fits(map.layout, &ClusterNode::total);
   space.bytes_free = std::min(map.what_fits(map.layout, &ClusterNode::free) + trash, space.bytes_total);

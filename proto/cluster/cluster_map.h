@@ -14,6 +14,7 @@
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/layout.h"
 #include "proto/wire/rpc.pb.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs {
 
@@ -35,6 +36,7 @@ struct ClusterNode {
   /// Its disks can hold `weight` bytes of blocks. The other two are 0 unless it answers. Nodes that share a filesystem
   /// have a part of it each.
   std::uint64_t weight = 0, total = 0, free = 0;
+  TagSpaces tags = {};  ///< The same three for its disks of each tag.
 };
 
 struct ClusterMap {
@@ -53,6 +55,13 @@ struct ClusterMap {
   ClusterMap members() const;
   std::size_t count_answering() const;
 
+  /// Returns the map as a ring of only this class would have it: without the nodes that lack its disks.
+  ClusterMap for_class(ClassNumber number) const;
+  /// The default class always counts as having data, because the metadata has its replicas.
+  bool has_data(ClassNumber number) const {
+    return number == kDefaultClass || listed_class(classes, number).has_data();
+  }
+
   /// Returns true if a node or a disk is missing that may come back.
   bool lacks_capacity() const;
 
@@ -66,17 +75,26 @@ struct ClusterMap {
   std::size_t replicas = 1;
   Layout layout = {};
   std::uint64_t roster = 0;  ///< The number of the roster, or 0.
+  StorageClasses classes = {};
 };
 
 /// These two follow the nodes that know the latest settings. There are 0 replicas if no node says.
 int replicas_in(const std::vector<wire::Status>& statuses);
 Layout layout_in(const std::vector<wire::Status>& statuses);
+/// Follows the node that knows the latest roster. A class has data if that or any node says so.
+StorageClasses classes_in(const std::vector<wire::Status>& statuses);
+
+/// Returns what a node has of a class. It has no `trash_bytes` while there is only the default class.
+wire::ClassUsage usage_in(const wire::BlockStatus& blocks, ClassNumber number);
+inline bool has_blocks(const wire::ClassUsage& usage) {
+  return usage.blocks() + usage.missing() > 0;
+}
 
 struct RingSpace {
   std::uint64_t bytes_total = 0, bytes_free = 0, inodes = 0;
 };
 
 /// Returns the usable space of the nodes that answer, as `df` shows it. The trash counts as free, because it gives way.
-RingSpace space_of(const std::vector<wire::Status>& statuses);
+RingSpace space_of(const std::vector<wire::Status>& statuses, ClassNumber number = kDefaultClass);
 
 }  // namespace chordfs

@@ -1,10 +1,14 @@
 #include "proto/cluster/safety.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <limits>
 #include <map>
 #include <utility>
+
+#include "proto/base/text/printable.h"
 
 namespace chordfs {
 
@@ -55,8 +59,8 @@ std::vector<std::size_t> indices_of(const ClusterMap& members, const std::set<st
   return indices;
 }
 
-std::uint64_t codable_bytes(const wire::BlockStatus& blocks, int data_fragments) {
-  return data_fragments < blocks.codable_bytes_size() ? blocks.codable_bytes(data_fragments) : 0;
+std::uint64_t codable_bytes(const wire::ClassUsage& usage, int data_fragments) {
+  return data_fragments < usage.codable_bytes_size() ? usage.codable_bytes(data_fragments) : 0;
 }
 
 void add_given_up(std::vector<std::string>& phrases, std::string_view what, Tolerance before, Tolerance after) {
@@ -73,38 +77,34 @@ void add_given_up(std::vector<std::string>& phrases, std::string_view what, Tole
   }
 }
 
-}  // namespace
+std::vector<ClusterMap> classes_with_data(const ClusterMap& map) {
+  std::vector<ClusterMap> maps;
+  for (ClassNumber number = 0; number < count_classes(map.classes); ++number)
+    if (map.has_data(number)) maps.push_back(map.for_class(number));
+  return maps;
+}
 
-Safety safety_of(const ClusterMap& map) {
-  const auto members = map.members();
-  const auto nodes = static_cast<int>(members.nodes.size());
-  Safety safety{{nodes, nodes, nodes}, {nodes, nodes, nodes}};
-  for (const auto& kind : redundancies_of(members)) {
-    const auto hosts = shards_by_domain(kind.domains, members.nodes.size(), &FailureDomains::host_of);
-    const auto zones = shards_by_domain(kind.domains, members.nodes.size(), &FailureDomains::zone_of);
-    const auto lower = [&](Tolerance& tolerance, int spare) {
-      tolerance = {.nodes = std::min(tolerance.nodes, spare),
-                   .hosts = std::min(tolerance.hosts, domains_within(hosts, spare)),
-                   .zones = std::min(tolerance.zones, domains_within(zones, spare))};
-    };
-    lower(safety.data, kind.spare_for_data);
-    lower(safety.service, kind.spare_for_service);
+Safety worst_safety(const std::vector<ClusterMap>& classes) {
+  constexpr int kAny = std::numeric_limits<int>::max();
+  Safety safety{{kAny, kAny, kAny}, {kAny, kAny, kAny}};
+  for (const auto& map : classes) {
+    const auto members = map.members();
+    for (const auto& kind : redundancies_of(members)) {
+      const auto hosts = shards_by_domain(kind.domains, members.nodes.size(), &FailureDomains::host_of);
+      const auto zones = shards_by_domain(kind.domains, members.nodes.size(), &FailureDomains::zone_of);
+      const auto lower = [&](Tolerance& tolerance, int spare) {
+        tolerance = {.nodes = std::min(tolerance.nodes, spare),
+                     .hosts = std::min(tolerance.hosts, domains_within(hosts, spare)),
+                     .zones = std::min(tolerance.zones, domains_within(zones, spare))};
+      };
+      lower(safety.data, kind.spare_for_data);
+      lower(safety.service, kind.spare_for_service);
+    }
   }
   return safety;
 }
 
-int spare_without(const ClusterMap& map, const std::set<std::string>& nodes) {
-  const auto members = map.members();
-  const auto away = indices_of(members, nodes);
-  auto least = static_cast<int>(members.nodes.size());
-  for (const auto& kind : redundancies_of(members))
-    least = std::min(least, kind.spare_for_data - static_cast<int>(kind.domains.shards_on(away)));
-  return least;
-}
-
-bool may_wait_for(ClusterMap map, const std::set<std::string>& nodes) {
-  for (auto& node : map.nodes)
-    if (node.state == ClusterNode::State::leaving) node.state = ClusterNode::State::in;
+bool class_may_wait_for(const ClusterMap& map, const std::set<std::string>& nodes) {
   const auto spare = spare_without(map, nodes);
   const auto is_as_bad_alone = [&](const std::string& node) { return spare_without(map, {node}) <= spare; };
   if (spare > 0 || std::ranges::any_of(nodes, is_as_bad_alone)) return true;
@@ -115,7 +115,8 @@ bool may_wait_for(ClusterMap map, const std::set<std::string>& nodes) {
   return zones.size() <= 1 && safety_of(map).service.zones > 0;
 }
 
-StoredBytes StoredBytes::of(const ClusterMap& map, const std::vector<wire::Status>& statuses) {
+StoredBytes::Codable stored_of_class(const ClusterMap& map, const std::vector<wire::Status>& statuses,
+                                     ClassNumber number) {
   double nodes = 0, weight = 0, weight_seen = 0;
   for (const auto& node : map.nodes) {
     if (node.state == ClusterNode::State::out) continue;
@@ -127,43 +128,148 @@ StoredBytes StoredBytes::of(const ClusterMap& map, const std::vector<wire::Statu
   const auto scale = weight_seen > 0 ? weight / weight_seen : 1;
   const auto shards = [&](std::size_t wanted) { return std::clamp(nodes, 1.0, static_cast<double>(wanted)); };
 
-  StoredBytes stored;
+  StoredBytes::Codable stored{};
   for (const auto& status : statuses) {
-    const auto& blocks = status.blocks();
+    const auto usage = usage_in(status.blocks(), number);
     double coded = 0;
-    for (const auto& row : blocks.fragments())
+    auto replicated = usage.bytes();
+    for (const auto& row : usage.fragments()) {
+      replicated -= std::min(replicated, row.bytes());
       if (const auto code = Layout::from_number(row.layout()); code && code->is_coded())
         coded += static_cast<double>(row.bytes()) * code->data / shards(code->width());
-    for (int k = 0; std::cmp_less(k, stored.codable.size()); ++k) {
-      const auto replicas =
-          k == 0 ? blocks.bytes() - std::min(blocks.bytes(), fragment_bytes(blocks)) : codable_bytes(blocks, k);
-      stored.codable.at(static_cast<std::size_t>(k)) +=
-          scale * (coded + static_cast<double>(replicas) / shards(map.replicas));
     }
+    for (int k = 0; std::cmp_less(k, stored.size()); ++k)
+      stored.at(static_cast<std::size_t>(k)) +=
+          scale * (coded + static_cast<double>(k == 0 ? replicated : codable_bytes(usage, k)) / shards(map.replicas));
   }
   return stored;
 }
 
-Outlook Outlook::of(const ClusterMap& map, const StoredBytes& stored) {
-  const auto members = map.members();
-  const auto layout = map.layout;
-  const auto all = stored.codable[0], coded = layout.is_coded() ? std::min(all, stored.codable.at(layout.data)) : 0;
+double coded_part(Layout layout, const StoredBytes::Codable& stored) {
+  return layout.is_coded() ? std::min(stored[0], stored.at(layout.data)) : 0;
+}
+
+/// Returns the bytes of all shards that the blocks of a class would have.
+double shard_bytes(const ClusterMap& members, const StoredBytes::Codable& stored) {
+  const auto coded = coded_part(members.layout, stored);
+  const auto copies = static_cast<double>(std::clamp<std::size_t>(members.nodes.size(), 1, members.replicas));
+  return ((stored[0] - coded) * copies) +
+         (coded * static_cast<double>(members.layout.width()) / static_cast<double>(members.layout.read_quorum()));
+}
+
+/// Returns which part of the disks of a class is not needed by classes that have no other disks.
+double part_left_by_others(const ClusterMap& map, const StoredBytes& stored, ClassNumber number) {
+  double taken = 0, weight = 0;
+  for (ClassNumber other = 0; other < count_classes(map.classes); ++other)
+    if (other != number && covers_disks(map.classes, number, other))
+      taken += shard_bytes(map.for_class(other).members(), stored.of_class.at(other));
+  if (taken == 0) return 1;
+  for (const auto members = map.for_class(number).members(); const auto& node : members.nodes)
+    weight += static_cast<double>(node.weight);
+  return taken < weight ? 1 - (taken / weight) : 0;
+}
+
+Result<void> check_shrinking_class(const Outlook& before, const Outlook& after) {
+  const auto layout = after.layout;
+  const bool loses_nodes = after.nodes < before.nodes;
+  const auto* const node = after.tag.empty() ? "a node" : "a node with such a disk";
+  // --force cannot help here, because no node could take the shards.
+  if (loses_nodes && !after.has_enough_nodes())
+    return {Errc::invalid,
+            fmt::format("{} and only {} would remain: add one first, or change the {}",
+                        layout.is_coded()
+                            ? fmt::format("the erasure code {} needs {} nodes,", layout.text(), layout.width())
+                            : "its blocks need a node,",
+                        after.nodes,
+                        after.class_name.empty() ? "code with chordfs coding" : "class with chordfs class change")};
+  if (loses_nodes && after.nodes < after.replicas)
+    return {Errc::not_permitted,
+            fmt::format("{} node{} would remain, too few for {} replicas: add one first, or use --force", after.nodes,
+                        after.nodes == 1 ? "" : "s", after.replicas)};
+  if (layout.is_coded() && after.shards_per_host > std::max<std::size_t>(layout.parity, before.shards_per_host))
+    return {Errc::not_permitted, fmt::format("one host would have {} fragments of a block, more than the erasure "
+                                             "code {} can lose: add a host first, or use --force",
+                                             after.shards_per_host, layout.text())};
+  if (layout.is_coded() && exposes_data(before.safety, after.safety))
+    return {Errc::not_permitted, fmt::format("{}: add {} there first, or use --force",
+                                             fmt::join(given_up(before.safety, after.safety), ", and "), node)};
+  if (!after.has_enough_space() && (loses_nodes || after.usable_bytes < before.usable_bytes))
+    return {Errc::not_permitted,
+            fmt::format("the other {} have space for {} MiB of files, but the {} holds {} MiB of files: add a node or "
+                        "a disk first, or use --force",
+                        loses_nodes ? "nodes" : "disks", after.usable_bytes >> 20U,
+                        after.class_name.empty() ? "ring" : "class", after.file_bytes >> 20U)};
+  return {};
+}
+
+}  // namespace
+
+Safety safety_of(const ClusterMap& map) {
+  return worst_safety(classes_with_data(map));
+}
+
+Safety safety_of(const ClusterMap& map, ClassNumber number) {
+  return worst_safety({map.for_class(number), ClusterMap{.nodes = map.nodes, .replicas = map.replicas}});
+}
+
+int spare_without(const ClusterMap& map, const std::set<std::string>& nodes) {
+  auto least = std::numeric_limits<int>::max();
+  for (const auto& one : classes_with_data(map)) {
+    const auto members = one.members();
+    const auto away = indices_of(members, nodes);
+    for (const auto& kind : redundancies_of(members))
+      least = std::min(least, kind.spare_for_data - static_cast<int>(kind.domains.shards_on(away)));
+  }
+  return least;
+}
+
+bool may_wait_for(ClusterMap map, const std::set<std::string>& nodes) {
+  for (auto& node : map.nodes)
+    if (node.state == ClusterNode::State::leaving) node.state = ClusterNode::State::in;
+  return std::ranges::all_of(classes_with_data(map), [&](const auto& one) { return class_may_wait_for(one, nodes); });
+}
+
+StoredBytes StoredBytes::of(const ClusterMap& map, const std::vector<wire::Status>& statuses) {
+  StoredBytes stored;
+  for (ClassNumber number = 0; number < count_classes(map.classes); ++number)
+    stored.of_class.at(number) = stored_of_class(map.for_class(number), statuses, number);
+  return stored;
+}
+
+Outlook Outlook::of(const ClusterMap& map, const StoredBytes& stored, ClassNumber number) {
+  const auto members = map.for_class(number).members();
+  const auto layout = members.layout;
+  const auto& own = stored.of_class.at(number);
+  const auto all = own[0], coded = coded_part(layout, own), part = part_left_by_others(map, stored, number);
   const auto fits = [&](Layout one) {
-    return std::max(static_cast<double>(members.what_fits(one, &ClusterNode::weight)), 1.0);
+    return std::max(part * static_cast<double>(members.what_fits(one, &ClusterNode::weight)), 1.0);
   };
   const auto fill = (all - coded) / fits({}) + coded / fits(layout);
-  const auto copies = static_cast<double>(std::clamp<std::size_t>(members.nodes.size(), 1, map.replicas));
-  const auto overhead = static_cast<double>(layout.width()) / static_cast<double>(layout.read_quorum());
-  const auto hosts = shards_by_domain(members.domains(layout.is_coded() ? layout.width() : map.replicas),
+  const auto hosts = shards_by_domain(members.domains(layout.is_coded() ? layout.width() : members.replicas),
                                       members.nodes.size(), &FailureDomains::host_of);
   return {.layout = layout,
-          .replicas = map.replicas,
+          .replicas = members.replicas,
           .nodes = members.count_answering(),
-          .safety = safety_of(map),
+          .safety = safety_of(map, number),
           .shards_per_host = hosts.empty() ? 0 : static_cast<std::size_t>(hosts.front()),
           .file_bytes = static_cast<std::uint64_t>(all),
-          .stored_bytes = static_cast<std::uint64_t>((all - coded) * copies + coded * overhead),
-          .usable_bytes = static_cast<std::uint64_t>(fill > 0 ? all / fill : fits(layout))};
+          .stored_bytes = static_cast<std::uint64_t>(shard_bytes(members, own)),
+          .usable_bytes = static_cast<std::uint64_t>(fill > 0 ? all / fill : fits(layout)),
+          .class_name = number == kDefaultClass ? "" : chordfs::class_name(map.classes, number),
+          .tag = printable(class_tag(map.classes, number))};
+}
+
+Result<void> check_shrinking(const ClusterMap& before, const ClusterMap& after, const StoredBytes& stored) {
+  Result<void> worst;
+  for (ClassNumber number = 0; number < count_classes(after.classes); ++number) {
+    const auto outlook = Outlook::of(after, stored, number);
+    const auto checked = check_shrinking_class(Outlook::of(before, stored, number), outlook);
+    if (checked || worst.code() == checked.code() || worst.code() == Errc::invalid) continue;
+    const auto subject = fmt::format("class {} on {} disks: ", outlook.class_name,
+                                     outlook.tag.empty() ? kAllDisks : std::string_view(outlook.tag));
+    worst = Error{checked.code(), (number == kDefaultClass ? "" : subject) + checked.error().context};
+  }
+  return worst;
 }
 
 std::vector<std::string> given_up(const Safety& before, const Safety& after) {
@@ -184,9 +290,17 @@ std::uint64_t fragment_bytes(const wire::BlockStatus& blocks) {
   return bytes;
 }
 
+std::uint64_t unconverted_bytes(const wire::ClassUsage& usage, Layout layout) {
+  auto bytes = codable_bytes(usage, layout.data);
+  for (const auto& row : usage.fragments()) bytes += row.layout() == layout.number() ? 0 : row.bytes();
+  return bytes;
+}
+
 std::uint64_t unconverted_bytes(const wire::BlockStatus& blocks, Layout layout) {
-  auto bytes = codable_bytes(blocks, layout.data);
-  for (const auto& row : blocks.fragments()) bytes += row.layout() == layout.number() ? 0 : row.bytes();
+  const ClusterMap map{.layout = layout, .classes = blocks.classes()};
+  std::uint64_t bytes = 0;
+  for (ClassNumber number = 0; number < count_classes(map.classes); ++number)
+    bytes += unconverted_bytes(usage_in(blocks, number), map.for_class(number).layout);
   return bytes;
 }
 

@@ -24,7 +24,10 @@ struct Safety {
   Tolerance service;  ///< All files stay available.
 };
 
+/// This and the two functions after the next take the worst storage class that has data.
 Safety safety_of(const ClusterMap& map);
+/// No class is safer than the metadata.
+Safety safety_of(const ClusterMap& map, ClassNumber number);
 
 /// Returns how many further shards of any block may be lost while these members are away.
 int spare_without(const ClusterMap& map, const std::set<std::string>& nodes);
@@ -38,12 +41,14 @@ struct StoredBytes {
   static StoredBytes of(const ClusterMap& map, const std::vector<wire::Status>& statuses);
 
   /// Element k counts the bytes that a code of k data fragments would take. Element 0 counts all.
-  std::array<double, kDataFragmentsMax + 1> codable{};
+  using Codable = std::array<double, kDataFragmentsMax + 1>;
+  std::array<Codable, kClassesMax> of_class{};
 };
 
-/// An Outlook says what a map would store and survive. Commands compare the outlooks before and after their change.
+/// An Outlook says what a storage class would store and survive with a map. Commands compare the outlooks before and
+/// after their change.
 struct Outlook {
-  static Outlook of(const ClusterMap& map, const StoredBytes& stored);
+  static Outlook of(const ClusterMap& map, const StoredBytes& stored, ClassNumber number = kDefaultClass);
 
   bool has_enough_nodes() const { return nodes >= layout.width(); }
   bool has_enough_space() const { return usable_bytes >= file_bytes; }
@@ -55,7 +60,13 @@ struct Outlook {
   std::size_t shards_per_host = 0;
   std::uint64_t file_bytes = 0, stored_bytes = 0;  ///< The present blocks have so many bytes, and would take so many.
   std::uint64_t usable_bytes = 0;                  ///< The members hold so many bytes of files like the present ones.
+  std::string class_name = {};                     ///< It is empty for the default class.
+  std::string tag = {};
 };
+
+/// Checks a change that takes nodes or disks away, for every class.
+/// Errors: invalid if some blocks would have no place at all; not_permitted, which --force may override.
+Result<void> check_shrinking(const ClusterMap& before, const ClusterMap& after, const StoredBytes& stored);
 
 /// Returns a phrase for each failure that the ring would no longer survive.
 std::vector<std::string> given_up(const Safety& before, const Safety& after);
@@ -66,6 +77,8 @@ bool exposes_data(const Safety& before, const Safety& after);
 std::uint64_t fragment_bytes(const wire::BlockStatus& blocks);
 
 /// Returns the bytes of a node's shards that are to be deleted once their blocks have this layout.
+std::uint64_t unconverted_bytes(const wire::ClassUsage& usage, Layout layout);
+/// Does the same for all classes. `layout` is that of the ring.
 std::uint64_t unconverted_bytes(const wire::BlockStatus& blocks, Layout layout);
 
 }  // namespace chordfs

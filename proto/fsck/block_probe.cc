@@ -21,7 +21,7 @@ BlockUse use_of(const wire::CheckPage::Block& block) {
 Request first_byte_of(const wire::CheckPage::Block& block, ArcNumber arc) {
   Request request;
   auto& get = *request.header.mutable_get_block();
-  get.set_arc(arc);
+  get.set_table(TableId(arc, class_of_block(block.id())).number());
   get.set_block(block.id());
   get.set_length(1);
   return request;
@@ -61,11 +61,12 @@ awaitable<Result<void>> BlockProbe::probe(const Block& block) {
   const auto arc = client_.arc_of_block(block.id());
   const std::pair file(ino_of_block(block.id()), block.old());
   if (lost_.contains(file)) co_return Result<void>();
-  if (!tables_.contains(arc)) {
-    CO_TRY(auto table, co_await fetch_table(client_, arc));
-    tables_.try_emplace(arc, std::move(table));
+  const auto id = client_.table_of_block(block.id());
+  if (!tables_.contains(id)) {
+    CO_TRY(auto table, co_await fetch_table(client_, id));
+    tables_.try_emplace(id, std::move(table));
   }
-  CO_TRY(const auto answers, co_await (tables_.at(arc) ? ask_holders(block, arc) : ask_leader(block, arc)));
+  CO_TRY(const auto answers, co_await (tables_.at(id) ? ask_holders(block, arc) : ask_leader(block, arc)));
   bool is_gone = false;
   if (!answers.is_readable || damaged_.contains(block.id())) {
     CO_TRY(is_gone, co_await is_lost(block));
@@ -85,7 +86,7 @@ awaitable<Result<void>> BlockProbe::probe(const Block& block) {
 
 /// A holder that lacks its shard is left to compare_holders(), which can tell whether the block is on its way there.
 awaitable<Result<BlockProbe::Answers>> BlockProbe::ask_holders(const Block& block, ArcNumber arc) {
-  const auto table = tables_.at(arc);
+  const auto table = tables_.at({arc, class_of_block(block.id())});
   Answers answers;
   // A block that is still to be converted has replicas.
   for (const auto layout : {table->layout_for(block.length()), Layout()}) {

@@ -41,7 +41,7 @@ class BlockProbe {
   std::set<std::string>& silent_;
   std::vector<Finding>& findings_;
   std::set<std::string> damaged_;  ///< The scrub could not read a shard of these blocks.
-  std::map<ArcNumber, std::shared_ptr<const PlacementTable>> tables_;
+  std::map<TableId, std::shared_ptr<const PlacementTable>> tables_;
   std::set<ArcNumber> unreadable_;                 ///< A block of these arcs could not be checked.
   std::set<std::pair<std::uint64_t, bool>> lost_;  ///< Inodes, and whether the loss is in an old version.
 };

@@ -24,7 +24,7 @@ void add_findings(const PlacementTable& table, const BucketComparison& compariso
                   std::set<Finding>& findings) {
   const auto add = [&](Finding::Kind kind, NodeIndex node) {
     if (findings.size() < kFindingsPerArcMax)
-      findings.insert({kind, table.arc, endpoint_of(table.nodes[node].peer()).text(), block.id});
+      findings.insert({kind, table.id.arc(), endpoint_of(table.nodes[node].peer()).text(), block.id});
   };
   if (block.lengths_differ())
     for (const auto& stored : block.shards)
@@ -64,7 +64,7 @@ awaitable<Result<std::set<Finding>>> compare_once(RingClient& client, std::share
   // Other nodes have taken over from a former holder that is out, and they are compared.
   for (const auto node : comparison.silent())
     if (!table->is_out(node) || table->held_by(node).any())
-      findings.insert({Finding::Kind::no_answer, table->arc, endpoint_of(table->nodes[node].peer()).text()});
+      findings.insert({Finding::Kind::no_answer, table->id.arc(), endpoint_of(table->nodes[node].peer()).text()});
   while (!comparison.is_done()) {
     CO_TRY(const auto blocks, co_await comparison.next());
     std::vector<std::string> unreadable;
@@ -74,7 +74,7 @@ awaitable<Result<std::set<Finding>>> compare_once(RingClient& client, std::share
       else if (comparison.is_lost(block))
         unreadable.push_back(block.id);
     }
-    CO_TRY_VOID(co_await add_lost(client, table->arc, std::move(unreadable), findings));
+    CO_TRY_VOID(co_await add_lost(client, table->id.arc(), std::move(unreadable), findings));
   }
   co_return findings;
 }
@@ -84,7 +84,7 @@ awaitable<Result<bool>> has_sound_shards(RingClient& client, const Finding& find
   CO_TRY(const auto at, parse_endpoint(finding.node));
   Request request;
   auto& get = *request.header.mutable_get_block();
-  get.set_arc(finding.arc);
+  get.set_table(client.table_of_block(finding.block).number());
   get.set_block(finding.block);
   get.set_here(true);
   get.set_inventory(true);
@@ -167,7 +167,7 @@ awaitable<Result<std::vector<Finding>>> scrub_nodes(RingClient& client, const Op
           progressed = client.runtime().now();
           const auto& step = reply->header.scrub();
           for (const auto& block : step.damaged())
-            findings.push_back({Finding::Kind::block_bad, block.arc(), at.text(), block.id()});
+            findings.push_back({Finding::Kind::block_bad, table_in(block).arc(), at.text(), block.id()});
           done += step.bytes();
           options.progress(Phase::scrub, std::min(done, total), total);
           if (step.after().empty()) break;
@@ -184,7 +184,7 @@ awaitable<Result<std::vector<Finding>>> compare_holders(RingClient& client, std:
   std::optional<std::set<Finding>> lasting;
   // A list that was cut off says nothing about the blocks behind its end.
   bool is_cut_off = false;
-  const auto arc = table->arc;
+  const auto id = table->id;
   const auto has_only_silence = [&] {
     return lasting && std::ranges::all_of(*lasting, [&](const Finding& one) {
              return one.kind == Finding::Kind::no_answer && silent.contains(one.node);
@@ -205,11 +205,11 @@ awaitable<Result<std::vector<Finding>>> compare_holders(RingClient& client, std:
     }
     if (round == kComparisonRounds || (!is_cut_off && has_only_silence())) break;
     co_await client.runtime().sleep(round * kCheckAgainAfter);
-    if (const auto newest = co_await fetch_table(client, arc); newest && *newest) table = *newest;
+    if (const auto newest = co_await fetch_table(client, id); newest && *newest) table = *newest;
   }
   std::vector<Finding> findings;
   if (lasting) findings.assign(lasting->begin(), lasting->end());
-  if (!lasting || (is_cut_off && has_only_silence())) findings.push_back({Finding::Kind::changing, arc});
+  if (!lasting || (is_cut_off && has_only_silence())) findings.push_back({Finding::Kind::changing, id.arc()});
   co_return findings;
 }
 

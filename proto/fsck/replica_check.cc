@@ -152,6 +152,20 @@ class ReplicaCheck {
     }
     CO_TRY_VOID(co_await tell(arc, std::move(asked)));
     if (!table) co_return Result<void>();
+    CO_TRY_VOID(co_await compare(std::move(table)));
+    for (ClassNumber number = 1; number < count_classes(classes_in(statuses_)); ++number) {
+      const auto fetched = co_await fetch_table(client_, {arc, number});
+      if (ends_check(fetched.code())) co_return fetched.error();
+      if (fetched && *fetched) {
+        CO_TRY_VOID(co_await compare(*fetched));
+      } else {
+        found(Finding::Kind::changing, arc);
+      }
+    }
+    co_return Result<void>();
+  }
+
+  awaitable<Result<void>> compare(std::shared_ptr<const PlacementTable> table) {
     CO_TRY(auto findings, co_await compare_holders(client_, std::move(table), given_up_));
     std::ranges::move(findings, std::back_inserter(report_.findings));
     co_return Result<void>();

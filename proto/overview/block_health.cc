@@ -17,7 +17,8 @@ bool BlockHealth::Row::operator<(const Row& other) const {
          std::tie(other.holders, other.complete, other.sources, other.is_reachable);
 }
 
-BlockHealth::BlockHealth(const PlacementTable& table, const std::map<std::string, const wire::BlockStatus::Arc*>& said)
+BlockHealth::BlockHealth(const PlacementTable& table,
+                         const std::map<std::string, const wire::BlockStatus::Survey*>& said)
     : layout_(table.layout) {
   std::vector<Buckets> lacking(table.nodes.size()), moving(table.nodes.size());
   std::vector<std::string> names;
@@ -79,7 +80,7 @@ BlockHealth::BlockHealth(const PlacementTable& table, const std::map<std::string
 
 /// Returns true if a node has not reached several others that work. It counts as lacking the bucket, and the others
 /// know more about it.
-static bool is_cut_off(const PlacementTable& table, Bucket bucket, const wire::BlockStatus::Arc& said,
+static bool is_cut_off(const PlacementTable& table, Bucket bucket, const wire::BlockStatus::Survey& said,
                        const std::vector<bool>& is_current) {
   const auto& row = table.rows.at(bucket);
   std::size_t silent = 0;
@@ -91,7 +92,7 @@ static bool is_cut_off(const PlacementTable& table, Bucket bucket, const wire::B
   return silent >= std::max<std::size_t>(row.min_copies(), 2) && buckets_in(said.lacking())[bucket];
 }
 
-void BlockHealth::add_margins(const PlacementTable& table, const wire::BlockStatus::Arc& said,
+void BlockHealth::add_margins(const PlacementTable& table, const wire::BlockStatus::Survey& said,
                               const std::vector<bool>& is_current) {
   for (int margin = 0; margin < said.margins_size(); ++margin) {
     const auto buckets = buckets_in(said.margins(margin));

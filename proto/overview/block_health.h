@@ -1,5 +1,5 @@
 #pragma once
-// BlockHealth says how safe the blocks of one arc are, from its placement table and from what each node says that it
+// BlockHealth says how safe the blocks of one placement table are, from the table and from what each node says that it
 // lacks. Transfers say what the nodes have still to copy. Pure.
 
 #include <cstdint>
@@ -17,8 +17,8 @@ namespace chordfs {
 
 class BlockHealth {
  public:
-  /// `said` has the rows of this arc by the identity of each node that answers. A row is null if the node has none.
-  BlockHealth(const PlacementTable& table, const std::map<std::string, const wire::BlockStatus::Arc*>& said);
+  /// `said` has the rows of this table by the identity of each node that answers. A row is null if the node has none.
+  BlockHealth(const PlacementTable& table, const std::map<std::string, const wire::BlockStatus::Survey*>& said);
 
   /// Returns how many further nodes may be lost, besides `nodes`, while every bucket keeps a majority of its replicas,
   /// and enough fragments to be read. It is negative if one has not. Nodes are named as in NodeHealth.
@@ -56,7 +56,7 @@ class BlockHealth {
   };
 
   /// Adds what a node has found of blocks whose fragments are not where the table wants them.
-  void add_margins(const PlacementTable& table, const wire::BlockStatus::Arc& said,
+  void add_margins(const PlacementTable& table, const wire::BlockStatus::Survey& said,
                    const std::vector<bool>& is_current);
   int coded_margin(const std::vector<bool>& gone) const;
   /// Returns whether each node is among `nodes`.
@@ -78,7 +78,7 @@ struct Transfers {
   };
 
   std::uint64_t repair_bytes = 0, move_bytes = 0, convert_bytes = 0, bytes_per_second = 0;
-  std::uint64_t unconverted_bytes = 0;  ///< Shards of so many bytes are in another layout than the ring's.
+  std::uint64_t unconverted_bytes = 0;  ///< Shards of so many bytes are in another layout than their class's.
   std::uint64_t lost_blocks = 0;
   std::uint64_t damaged_shards = 0;  ///< So many replicas and fragments are marked as damaged.
   bool needs_verify = false;         ///< More may be lost with nodes that were given up.

@@ -29,10 +29,60 @@ int beyond_both(const std::vector<ArcHealth::Member>& members, Counts counts) {
   return std::min(beyond_majority(members, &ArcHealth::Member::votes_old, counts),
                   beyond_majority(members, &ArcHealth::Member::votes_new, counts));
 }
+
+bool is_unknown(const ArcHealth::ClassBlocks& one) {
+  return one.has_data && !one.blocks;
+}
+
+/// Blocks whose table is unknown may be on any one node alone.
+int least_of_tables(const ArcHealth& arc, int least, int (BlockHealth::*spare)(const std::set<std::string>&) const,
+                    const std::set<std::string>& nodes) {
+  for (const auto* table : arc.tables_with_data()) least = std::min(least, (table->*spare)(nodes));
+  return std::ranges::any_of(arc.classes, is_unknown) ? std::min(least, -static_cast<int>(nodes.size())) : least;
+}
+
+int least_margin(const Health& health) {
+  int least = static_cast<int>(health.nodes.size());
+  for (const auto& arc : health.arcs) least = std::min(least, arc.margin_without({}));
+  return least;
+}
 }  // namespace
 
 int majority_among(std::size_t voters) {
   return static_cast<int>(voters / 2 + 1);
+}
+
+bool ArcHealth::is_moving() const {
+  return !is_planned || (blocks && blocks->is_moving()) ||
+         std::ranges::any_of(classes, [](const ClassBlocks& one) { return !one.blocks || one.blocks->is_moving(); });
+}
+
+std::vector<const BlockHealth*> ArcHealth::tables_with_data() const {
+  std::vector<const BlockHealth*> tables;
+  if (blocks) tables.push_back(blocks.get());
+  for (const auto& one : classes)
+    if (one.has_data && one.blocks) tables.push_back(one.blocks.get());
+  return tables;
+}
+
+ArcHealth ArcHealth::only(ClassNumber storage_class) const {
+  auto arc = *this;
+  if (storage_class != kDefaultClass) arc.blocks = nullptr;
+  std::erase_if(arc.classes, [&](const ClassBlocks& one) { return one.number != storage_class; });
+  for (auto& one : arc.classes) one.has_data = true;
+  return arc;
+}
+
+ArcHealth ArcHealth::with_redundancy() const {
+  auto arc = *this;
+  std::erase_if(arc.classes, [](const ClassBlocks& one) { return one.wanted == 1; });
+  return arc;
+}
+
+bool ArcHealth::blocks_need(const std::set<std::string>& nodes) const {
+  return !nodes.empty() &&
+         (std::ranges::any_of(classes, is_unknown) ||
+          std::ranges::any_of(tables_with_data(), [&](const BlockHealth* table) { return table->needs(nodes); }));
 }
 
 int ArcHealth::tolerance() const {
@@ -45,15 +95,13 @@ int ArcHealth::spare_voters_without(const std::set<std::string>& nodes) const {
 }
 
 int ArcHealth::tolerance_without(const std::set<std::string>& nodes) const {
-  const auto of_records = spare_voters_without(nodes);
-  return blocks ? std::min(of_records, blocks->tolerance_without(nodes)) : of_records;
+  return least_of_tables(*this, spare_voters_without(nodes), &BlockHealth::tolerance_without, nodes);
 }
 
 int ArcHealth::margin_without(const std::set<std::string>& nodes) const {
   const auto left = std::ranges::count_if(
       members, [&](const Member& member) { return member.whole() && !nodes.contains(member.node); });
-  const auto of_records = static_cast<int>(left) - 1;
-  return blocks ? std::min(of_records, blocks->margin_without(nodes)) : of_records;
+  return least_of_tables(*this, static_cast<int>(left) - 1, &BlockHealth::margin_without, nodes);
 }
 
 bool ArcHealth::votes(const std::string& node) const {
@@ -63,15 +111,21 @@ bool ArcHealth::votes(const std::string& node) const {
 ArcHealth::Copies ArcHealth::copies(std::size_t wanted) const {
   if (choosing) return Copies::majority;
   if (!led || beyond_both(members, [](const Member& member) { return member.live; }) < 0) return Copies::no_majority;
-  if (blocks && blocks->is_unreachable()) return Copies::no_majority;
+  if (std::ranges::any_of(tables_with_data(), &BlockHealth::is_unreachable)) return Copies::no_majority;
   auto there = static_cast<std::size_t>(std::ranges::count_if(members, &Member::whole));
   // A voter that is missing is to be replaced, however many others there are.
   bool all = std::ranges::all_of(members, [](const Member& member) { return member.learner || member.whole(); });
+  for (const auto& one : classes) all = all && (!one.has_data || (one.blocks && one.blocks->has_all(one.wanted)));
   return all && there >= wanted && (!blocks || blocks->has_all(wanted)) ? Copies::all : Copies::majority;
 }
 
+bool Health::has_fragments() const {
+  return layout.is_coded() || transfers.unconverted_bytes > 0 ||
+         std::ranges::any_of(classes, [](const ClassHealth& one) { return one.has_data && one.layout.is_coded(); });
+}
+
 bool Health::may_lack_data() const {
-  return std::ranges::any_of(arcs, [](const ArcHealth& arc) { return arc.margin_without({}) < 0; });
+  return least_margin(*this) < 0;
 }
 
 bool Health::well() const {
@@ -96,10 +150,9 @@ std::size_t Health::count(ArcHealth::Copies copies) const {
       std::ranges::count_if(arcs, [&](const ArcHealth& arc) { return arc.copies(want) == copies; }));
 }
 
-std::size_t Health::wanted() const {
-  const auto stay = std::ranges::count(nodes, false, &NodeHealth::leaving);
-  return static_cast<std::size_t>(std::clamp<std::ptrdiff_t>(
-      std::max(stay, static_cast<std::ptrdiff_t>(leaderless_voters)), 1, std::max(replicas, 1)));
+std::size_t Health::wanted_of(std::size_t class_replicas) const {
+  const auto stay = static_cast<std::size_t>(std::ranges::count(nodes, false, &NodeHealth::leaving));
+  return std::clamp<std::size_t>(std::max(stay, leaderless_voters), 1, class_replicas);
 }
 
 std::size_t Health::learners() const {
@@ -145,10 +198,7 @@ int Health::can_lose() const {
 }
 
 int Health::data_survives() const {
-  if (transfers.lost_blocks > 0) return 0;
-  int least = static_cast<int>(nodes.size());
-  for (const auto& arc : arcs) least = std::min(least, arc.margin_without({}));
-  return std::max(least, 0);
+  return transfers.lost_blocks > 0 ? 0 : std::max(least_margin(*this), 0);
 }
 
 Safety Health::safety() const {
@@ -167,16 +217,16 @@ Safety Health::safety() const {
 
 std::size_t Health::arcs_at_risk() const {
   if (replicas <= 1) return 0;
-  return static_cast<std::size_t>(
-      std::ranges::count_if(arcs, [](const ArcHealth& arc) { return arc.led && arc.margin_without({}) <= 0; }));
+  return static_cast<std::size_t>(std::ranges::count_if(
+      arcs, [](const ArcHealth& arc) { return arc.led && arc.with_redundancy().margin_without({}) <= 0; }));
 }
 
 bool Health::is_converted() const {
   const auto has_layout = [this](const ArcHealth& arc) {
     return arc.led && (arc.blocks ? arc.blocks->layout() : Layout()) == layout;
   };
-  return transfers.unconverted_bytes == 0 && count(NodeHealth::State::down) == 0 &&
-         std::ranges::all_of(arcs, has_layout);
+  return (classes.empty() ? transfers.unconverted_bytes : classes.front().unconverted_bytes) == 0 &&
+         count(NodeHealth::State::down) == 0 && std::ranges::all_of(arcs, has_layout);
 }
 
 std::optional<double> rate_of(const Health& health, const Filling& filling) {

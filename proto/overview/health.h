@@ -14,6 +14,7 @@
 #include "proto/cluster/cluster_map.h"
 #include "proto/cluster/safety.h"
 #include "proto/overview/block_health.h"
+#include "proto/overview/class_health.h"
 #include "proto/overview/partial_failures.h"
 
 namespace chordfs {
@@ -65,6 +66,12 @@ struct ArcHealth {
 
     bool whole() const { return live && complete; }
   };
+  struct ClassBlocks {
+    ClassNumber number = 0;
+    std::size_t wanted = 0;  ///< As Health::wanted(), for this class.
+    bool has_data = false;
+    std::shared_ptr<const BlockHealth> blocks = {};  ///< This is null while the table is unknown.
+  };
   bool led = false;    ///< By somebody who answers.
   std::string leader;  ///< As in NodeHealth; empty: none.
   /// Not led, but most of its voters are there: they are about to have a leader.
@@ -72,9 +79,16 @@ struct ArcHealth {
   std::optional<Duration> leaderless;  ///< Since a member that answers heard a leader; nothing: none says so.
   std::vector<Member> members;
   std::shared_ptr<const BlockHealth> blocks;  ///< This is null while the members keep the arc's blocks.
-  bool is_planned = true;                     ///< Its placement table is as the newest roster wants it.
+  bool is_planned = true;                     ///< Its placement tables are as the newest roster wants them.
+  std::vector<ClassBlocks> classes = {};      ///< These follow the default class, of which `blocks` tells.
 
-  bool is_moving() const { return !is_planned || (blocks && blocks->is_moving()); }
+  bool is_moving() const;
+  /// Returns the known tables of the default class and of the classes that have data.
+  std::vector<const BlockHealth*> tables_with_data() const;
+  /// Returns the arc as if only its metadata and this class had data.
+  ArcHealth only(ClassNumber storage_class) const;
+  /// Returns the arc without the classes that are meant to have one replica.
+  ArcHealth with_redundancy() const;
 
   /// So many voters that are there and hold everything could be lost, beginning now, and a majority of them would be
   /// left; less than 0: it is lacking already. In a joint view: of both sets.
@@ -85,6 +99,8 @@ struct ArcHealth {
   int spare_voters_without(const std::set<std::string>& nodes) const;
   /// Returns how many further nodes may be lost, besides these, while its records and blocks still exist.
   int margin_without(const std::set<std::string>& nodes) const;
+  /// Returns true if the loss of these nodes would leave blocks that need one of them without service.
+  bool blocks_need(const std::set<std::string>& nodes) const;
   bool votes(const std::string& node) const;
   Copies copies(std::size_t wanted) const;
 };
@@ -107,13 +123,16 @@ struct Health {
   std::size_t leaderless_voters =
       0;  ///< An arc without a leader has so many voters, of which not all may be listed yet.
   std::vector<PartialFailure> partial_failures = {};  ///< These do not count against well().
+  std::vector<ClassHealth> classes = {};              ///< By number. It is empty while there is only the default class.
 
   bool has_late_mirror() const { return mirror_lag.late_seconds() > 0 || mirror_lag.hold_late_seconds() > 0; }
+  bool has_fragments() const;
   std::size_t count(NodeHealth::State state) const;
   std::size_t full() const;  ///< Nodes whose disk is full.
   std::size_t count(ArcHealth::Copies copies) const;
   /// Copies of each arc that this ring can have: as many as it is to have, or as it has nodes that stay.
-  std::size_t wanted() const;
+  std::size_t wanted() const { return wanted_of(static_cast<std::size_t>(std::max(replicas, 1))); }
+  std::size_t wanted_of(std::size_t class_replicas) const;
   std::size_t learners() const;  ///< Being filled.
   std::size_t choosing() const;
   /// Returns how many arcs have more copies than the ring is to have, as they do while their blocks move.
@@ -131,11 +150,14 @@ struct Health {
   Safety safety() const;
   /// Returns how many arcs have metadata or blocks that survive no further loss, although they should.
   std::size_t arcs_at_risk() const;
-  /// Returns true if every node answers, and no block is left in another layout.
+  /// Returns true if every node answers, and no block of the default class is left in another layout.
   bool is_converted() const;
   /// Returns true if all copies are there, no node that an arc counts on is down, and no disk or database has failed.
   bool well() const;
 };
+
+/// Returns Health::classes.
+std::vector<ClassHealth> classes_of(const Health& health, const std::vector<wire::Status>& statuses);
 
 /// Voters that must agree.
 int majority_among(std::size_t voters);

@@ -229,7 +229,7 @@ LostNode lost_node_of(const ClusterNode& node) {
 
 /// A node that is out, and whose blocks an arc still waits for, has to be forgotten if it never comes back.
 void add_awaited(Health& health, const PlacementTable& table,
-                 const std::map<std::string, const wire::BlockStatus::Arc*>& said) {
+                 const std::map<std::string, const wire::BlockStatus::Survey*>& said) {
   for (std::size_t index = 0; index < table.nodes.size(); ++index) {
     const auto& peer = table.nodes[index].peer();
     const auto number = static_cast<NodeIndex>(index);
@@ -248,27 +248,42 @@ void add_awaited(Health& health, const PlacementTable& table,
 }
 
 void add_placement(Health& health, const std::vector<wire::Status>& statuses) {
-  std::vector<std::map<std::string, const wire::BlockStatus::Arc*>> said(health.arcs.size());
+  using Surveys = std::map<std::string, const wire::BlockStatus::Survey*>;
+  Surveys none;
   std::uint64_t roster = 0;
   bool all_listed = true;
   for (const auto& status : statuses) {
     roster = std::max(roster, status.blocks().roster());
     all_listed = all_listed && status.blocks().roster() != 0;
-    for (auto& rows : said) rows[status.peer().node()] = nullptr;
-    for (const auto& row : status.blocks().arcs())
-      if (row.arc() < said.size()) said[row.arc()][status.peer().node()] = &row;
+    none[status.peer().node()] = nullptr;
   }
+  std::map<TableId, Surveys> said;
+  for (const auto& status : statuses)
+    for (const auto& row : status.blocks().surveys())
+      said.try_emplace(table_in(row), none).first->second[status.peer().node()] = &row;
+  std::vector<ArcHealth::ClassBlocks> classes;
+  for (ClassNumber number = 1; number < count_classes(health.map.classes); ++number)
+    classes.push_back({.number = number,
+                       .wanted = health.wanted_of(health.map.for_class(number).replicas),
+                       .has_data = health.map.has_data(number)});
+
   for (const auto& status : statuses) {
     const auto node = hex(status.peer().node());
+    // A node sends the table of an arc's default class before its others.
     for (const auto& sent : status.blocks().tables()) {
-      if (sent.arc() >= health.arcs.size() || health.arcs[sent.arc()].leader != node) continue;
-      auto& arc = health.arcs[sent.arc()];
+      const auto id = table_in(sent);
+      if (id.arc() >= health.arcs.size() || health.arcs[id.arc()].leader != node) continue;
+      auto& arc = health.arcs[id.arc()];
+      if (id.is_default()) arc.classes = classes;
+      if (id.storage_class() > arc.classes.size()) continue;
       const auto table = PlacementTable::parse(sent);
-      arc.led = table.has_value();
+      arc.led = arc.led && table;
       if (!table) continue;
-      arc.blocks = std::make_shared<const BlockHealth>(*table, said[sent.arc()]);
-      arc.is_planned = all_listed && table->roster >= roster;
-      add_awaited(health, *table, said[sent.arc()]);
+      const auto& surveys = said.try_emplace(id, none).first->second;
+      (id.is_default() ? arc.blocks : arc.classes[id.storage_class() - 1].blocks) =
+          std::make_shared<const BlockHealth>(*table, surveys);
+      arc.is_planned = arc.is_planned && all_listed && table->roster >= roster;
+      add_awaited(health, *table, surveys);
     }
   }
   health.transfers = transfers_of(statuses);
@@ -324,6 +339,7 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, std::vector<wire::Status>
   }
   add_lacking_blocks(health, statuses);
   add_placement(health, statuses);
+  health.classes = classes_of(health, statuses);
   std::set<std::string> addresses;
   for (const auto& node : health.nodes) addresses.insert(node.at.text());
   for (const auto& node : health.lost) addresses.insert(node.at.text());
@@ -361,7 +377,9 @@ bool is_between_leaders(const Health& health) {
   if (std::ranges::any_of(health.arcs, lacks_blocks)) return true;
   // At a new epoch the holders take a moment to compare their buckets.
   const auto is_unsure = [](const ArcHealth& arc) {
-    return arc.blocks && (!arc.is_planned || !arc.blocks->incomplete().empty());
+    return !arc.is_planned ||
+           !std::ranges::all_of(arc.classes, [](const auto& one) { return one.blocks != nullptr; }) ||
+           std::ranges::any_of(arc.tables_with_data(), [](const auto* table) { return !table->incomplete().empty(); });
   };
   if (health.count(NodeHealth::State::down) == 0 && health.transfers.repair_bytes == 0 &&
       std::ranges::any_of(health.arcs, is_unsure))

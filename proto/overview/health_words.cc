@@ -39,8 +39,7 @@ std::string_view name_of(ArcHealth::Copies copies) {
 }
 
 std::string_view quorum_text(const Health& health) {
-  return health.layout.is_coded() || health.transfers.unconverted_bytes > 0 ? "a majority or enough fragments"
-                                                                            : "a majority";
+  return health.has_fragments() ? "a majority or enough fragments" : "a majority";
 }
 
 std::string arcs_text(std::size_t count) {
@@ -78,7 +77,8 @@ void add_partial_failures(const Health& health, std::vector<std::string>& lines)
 void add_coding(const Health& health, std::vector<std::string>& lines) {
   const auto layout = health.layout;
   if (!layout.is_coded()) return;
-  const auto survived = health.data_survives(), served = health.can_lose();
+  const auto survived = health.classes.empty() ? health.data_survives() : health.classes.front().data_survives;
+  const auto served = health.classes.empty() ? health.can_lose() : health.classes.front().can_lose;
   lines.push_back(fmt::format("erasure code {}: data survives the loss of {}{}", layout.text(),
                               survived == 0 ? "no node" : nodes_text(static_cast<std::size_t>(survived)),
                               served < survived
@@ -114,11 +114,11 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
                                 arcs_text(static_cast<std::size_t>(bare)), quorum_text(health)));
   }
   add_coding(health, lines);
+  std::ranges::move(notes_on(health.classes), std::back_inserter(lines));
   add_partial_failures(health, lines);
   if (const auto lost = health.transfers.lost_blocks; lost > 0)
     lines.push_back(fmt::format("{} block{} no intact replica{}: chordfs verify lists the affected files", lost,
-                                lost == 1 ? " has" : "s have",
-                                health.layout.is_coded() ? ", or too few fragments" : ""));
+                                lost == 1 ? " has" : "s have", health.has_fragments() ? ", or too few fragments" : ""));
   if (const auto damaged = health.transfers.damaged_shards; damaged > 0)
     lines.push_back(
         fmt::format("{} block file{} marked as damaged: see chordfs disk ls", damaged, damaged == 1 ? " is" : "s are"));
@@ -169,7 +169,8 @@ json::value seconds_or_null(const std::optional<Duration>& time) {
 
 json::object to_json(const Health& health, const Filling& filling) {
   using Copies = ArcHealth::Copies;
-  json::array nodes, lost, notes, partial_failures;
+  json::array nodes, lost, notes, partial_failures, classes;
+  for (const auto& one : health.classes) classes.push_back(to_json(one));
   for (const auto& failure : health.partial_failures) partial_failures.push_back(to_json(failure));
   for (const auto& node : health.lost)
     lost.push_back(json::object{{"node", node.node},
@@ -229,7 +230,8 @@ json::object to_json(const Health& health, const Filling& filling) {
                       {"coding", health.layout.text()},
                       {"data_survives", health.data_survives()},
                       {"convert_bytes", health.transfers.convert_bytes},
-                      {"unconverted_bytes", health.transfers.unconverted_bytes}};
+                      {"unconverted_bytes", health.transfers.unconverted_bytes},
+                      {"classes", std::move(classes)}};
   if (auto rate = rate_of(health, filling)) object["bytes_per_second"] = *rate;
   if (auto time = time_left_of(health, filling)) object["seconds_left"] = std::chrono::duration<double>(*time).count();
   return object;

@@ -103,7 +103,9 @@ json::object to_json(const wire::DiskStatus& disk) {
           {"quarantined_blocks", disk.quarantined_blocks()},
           {"quarantined_bytes", disk.quarantined_bytes()},
           {"read_only", disk.read_only()},
-          {"being_adopted", disk.adoption() != wire::DiskRecord::DONE}};
+          {"being_adopted", disk.adoption() != wire::DiskRecord::DONE},
+          {"tag", utf8(disk.tag().name())},
+          {"tag_is_guess", disk.tag().is_guess()}};
 }
 
 std::string_view state_of_absent(const ClusterNode& node) {

@@ -2,7 +2,11 @@
 // LocalTransport: a Transport that answers calls to this very node without the network and passes on the rest.
 // Owner: the node; outlived by what it wraps. Thread: the Runtime's.
 
+#include <algorithm>
+#include <vector>
+
 #include "proto/rpc/transport.h"
+#include "proto/wire/table_id.h"
 
 namespace chordfs {
 
@@ -46,20 +50,25 @@ class LocalTransport : public Transport {
   void tell_revoked(std::uint64_t count) { revoked_ = count; }
   /// Likewise: wire::Request's `settings` and `shortages`.
   void tell_settings(std::uint64_t number) { settings_ = number; }
-  void tell_shortages(std::uint64_t count) { shortages_ = count; }
+  void tell_shortages(ClassNumber storage_class, std::uint64_t count) {
+    shortages_.resize(std::max<std::size_t>(shortages_.size(), storage_class + 1));
+    shortages_[storage_class] = count;
+  }
 
  private:
   void add_news(wire::Request& request) const {
     request.set_revoked(revoked_);
     request.set_settings(settings_);
-    request.set_shortages(shortages_);
+    request.set_shortages(shortages_.front());
+    request.mutable_class_shortages()->Assign(shortages_.begin() + 1, shortages_.end());
   }
 
   Transport& network_;
   Endpoint self_;
   Handler handler_;
   bool is_offline_ = false;
-  std::uint64_t revoked_ = 0, settings_ = 0, shortages_ = 0;
+  std::uint64_t revoked_ = 0, settings_ = 0;
+  std::vector<std::uint64_t> shortages_{0};  ///< By storage class.
 };
 
 }  // namespace chordfs

@@ -12,6 +12,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/reached.h"
 #include "proto/base/result.h"
+#include "proto/tree/lifetime/trash.h"
 #include "proto/tree/names/partitions.h"
 #include "proto/tree/record_format.h"
 #include "proto/tree/records/history.h"
@@ -388,7 +389,7 @@ class PageCheck {
     if (inode.attr().nlink() > 0) {
       if (inode.kept_since() != 0 || (orphan && orphan->empty()))
         flaw(Flaw::ORPHAN, "a directory links to it, yet it is queued for deletion or in the trash");
-    } else if (!orphan && !records_.get(trash_age_key(inode.kept_since(), inode_key(ino)))) {
+    } else if (!orphan && !records_.get(age_key_of(inode))) {
       flaw(Flaw::ORPHAN, "no directory links to it and it is not queued for deletion, so its space is never freed");
     }
   }

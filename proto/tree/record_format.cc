@@ -92,8 +92,8 @@ bool is_removals_key(std::string_view key) {
 }
 
 bool is_age(std::string_view key, std::string_view value) {
-  if (key.size() <= kLetter + kNumber) return false;
-  const auto of = key.substr(kLetter + kNumber);
+  const auto of = key_in_trash_age(key);
+  if (of.empty()) return false;
   if (of.starts_with('I')) return of.size() == kLetter + kNumber && value.size() == kNumber;
   return is_removals_key(of) && value.empty();
 }
@@ -172,7 +172,7 @@ bool is_record(std::string_view key, std::string_view value) {
     case 's':
       return rest == 0 && is<wire::RingSettings>(value);
     case 'g':
-      return rest == 0 && is_placement(value);
+      return rest <= 1 && is_placement(value);
     case 'n':
       return rest == 0 && is<wire::Roster>(value);
     case 'a':
@@ -182,7 +182,7 @@ bool is_record(std::string_view key, std::string_view value) {
     case 'z':
       return is_age(key, value);
     case 'u':
-      return rest == 0 && value.size() == kAmountBytes;
+      return rest <= 1 && value.size() == kAmountBytes;
     case 'J':
       return is_sum(rest, value);
     case 'j':

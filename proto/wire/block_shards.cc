@@ -63,7 +63,7 @@ std::optional<StoredShard> StoredShard::parse(NodeIndex node, const wire::Bucket
 wire::Request inventory_request(const PlacementTable& table, NodeIndex node, std::string block) {
   wire::Request request;
   auto& get = *request.mutable_get_block();
-  get.set_arc(table.arc);
+  get.set_table(table.id.number());
   get.set_block(std::move(block));
   get.set_to(table.nodes[node].peer().node());
   get.set_here(true);

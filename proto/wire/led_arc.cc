@@ -1,5 +1,7 @@
 #include "proto/wire/led_arc.h"
 
+#include "proto/wire/table_id.h"
+
 namespace chordfs {
 
 // The switch has no default, so that the compiler names each kind that it lacks.
@@ -23,13 +25,13 @@ std::optional<std::uint32_t> led_arc(const wire::Request& request) {
     case wire::Request::kIdentity:
       return 0;
     case wire::Request::kPlacementReport:
-      return request.placement_report().arc();
+      return table_in(request.placement_report()).arc();
     case wire::Request::kPutBlock:
-      return request.put_block().direct() ? std::nullopt : std::optional(request.put_block().arc());
+      return request.put_block().direct() ? std::nullopt : std::optional(table_in(request.put_block()).arc());
     case wire::Request::kGetBlock:
-      return request.get_block().arc();
+      return table_in(request.get_block()).arc();
     case wire::Request::kDropBlock:
-      return request.drop_block().arc();
+      return table_in(request.drop_block()).arc();
     case wire::Request::kArcView:
       return request.arc_view().arc();
     case wire::Request::kPing:

@@ -107,14 +107,14 @@ bool BucketRow::is_listed(NodeIndex node) const {
 Result<PlacementTable> PlacementTable::parse(const wire::Placement& from) {
   const auto malformed = [] { return Error{Errc::bad_message, "the block placement table is malformed"}; };
   if (from.nodes_size() >= kNobody || from.epoch() == 0 || from.epoch() > from.version()) return malformed();
-  PlacementTable table{.arc = from.arc(), .version = from.version(), .epoch = from.epoch(), .roster = from.roster()};
+  PlacementTable table{.id = table_in(from), .version = from.version(), .epoch = from.epoch(), .roster = from.roster()};
   const auto layout = Layout::from_number(from.layout());
   if (!layout || from.slot_hints_size() % kSlotHintNumbers != 0) return malformed();
   table.layout = *layout;
   std::set<std::string_view> identities;
   for (const auto& node : from.nodes()) {
     if (node.peer().node().size() != Uuid::kBytes || !identities.insert(node.peer().node()).second) return malformed();
-    table.nodes.add(node.peer(), node.state());
+    table.nodes.add(node);
   }
   const auto numbers = varints_in(from.rows());
   std::span rest(numbers);
@@ -134,7 +134,7 @@ Result<PlacementTable> PlacementTable::parse(const wire::Placement& from) {
 
 wire::Placement PlacementTable::to_wire() const {
   wire::Placement to;
-  to.set_arc(arc);
+  to.set_table(id.number());
   to.set_version(version);
   to.set_epoch(epoch);
   to.set_roster(roster);

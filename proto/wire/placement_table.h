@@ -1,6 +1,6 @@
 #pragma once
-// A PlacementTable names the nodes that store each bucket of one arc. The arc's leader plans it, and nodes and mounts
-// cache it. Pure; any thread.
+// A PlacementTable names the nodes that store each bucket of one arc in one storage class. The arc's leader plans it,
+// and nodes and mounts cache it. Pure; any thread.
 
 #include <array>
 #include <boost/container/small_vector.hpp>
@@ -16,6 +16,7 @@
 #include "proto/wire/layout.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/placement.pb.h"
+#include "proto/wire/table_id.h"
 #include "proto/wire/table_nodes.h"
 
 namespace chordfs {
@@ -101,7 +102,7 @@ struct PlacementTable {
   Buckets held_by(NodeIndex node) const;
   Buckets listing(NodeIndex node) const;
 
-  std::uint32_t arc = 0;
+  TableId id = {};
   std::uint64_t version = 0, epoch = 0, roster = 0;
   TableNodes nodes = {};
   std::array<BucketRow, kBuckets> rows = {};

@@ -8,6 +8,8 @@
 #include <optional>
 #include <vector>
 
+#include "proto/wire/table_id.h"
+
 namespace chordfs::wire {
 
 namespace {
@@ -39,8 +41,9 @@ void look_into(const google::protobuf::Message& message, Subject& subject) {
                 subject);
     } else if (field->is_repeated()) {
       continue;
-    } else if (field->name() == "arc" && field->cpp_type() == FieldDescriptor::CPPTYPE_UINT32) {
-      subject.arc = subject.arc.value_or(reflection->GetUInt32(message, field));
+    } else if ((field->name() == "arc" || field->name() == "table") &&
+               field->cpp_type() == FieldDescriptor::CPPTYPE_UINT32) {
+      subject.arc = subject.arc.value_or(TableId::from_number(reflection->GetUInt32(message, field)).arc());
     } else if ((field->name() == "ino" || field->name() == "dir") &&
                field->cpp_type() == FieldDescriptor::CPPTYPE_UINT64) {
       subject.inode = subject.inode.value_or(reflection->GetUInt64(message, field));

@@ -35,6 +35,7 @@ Role needed(const wire::Step& step) {
     case wire::Step::kSetCeiling:
       return Role::rw;
     case wire::Step::kSetQuota:
+    case wire::Step::kSetClass:
       return Role::admin;
     case wire::Step::kHoldEntry:
     case wire::Step::kNameInode:

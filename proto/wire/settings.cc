@@ -11,10 +11,14 @@
 
 namespace chordfs {
 
+Result<void> check_replica_count(std::uint32_t replicas) {
+  if (replicas <= kReplicasMax && replicas % 2 == 1) return {};
+  return {Errc::invalid, fmt::format("the replication factor must be an odd number from 1 to {}", kReplicasMax)};
+}
+
 Result<void> check_settings(const wire::RingSettings& settings) {
   const auto seconds_max = static_cast<std::uint64_t>(kSettingTimeMax.count());
-  if (settings.replicas() != 0 && (settings.replicas() > kReplicasMax || settings.replicas() % 2 == 0))
-    return Error{Errc::invalid, fmt::format("the replication factor must be an odd number from 1 to {}", kReplicasMax)};
+  if (settings.replicas() != 0) TRY_VOID(check_replica_count(settings.replicas()));
   const auto layout = Layout::from_number(settings.layout());
   if (!layout) return Error{Errc::invalid, "there is no such erasure code"};
   if (settings.replicas() != 0 && layout->parity >= settings.replicas())

@@ -38,6 +38,7 @@ inline constexpr std::string_view kSnapshotsName = ".snapshots";
 
 /// The error says what is wrong, to the person who asked for it.
 Result<void> check_settings(const wire::RingSettings& settings);
+Result<void> check_replica_count(std::uint32_t replicas);
 
 std::chrono::seconds lock_timeout(const wire::RingSettings& settings);
 /// This is never less than the lock timeout.

@@ -46,6 +46,8 @@ std::uint64_t changed_inode(const wire::Step& step) {
       return step.reserve().ino();
     case wire::Step::kSetQuota:
       return step.set_quota().dir();
+    case wire::Step::kSetClass:
+      return step.set_class().ino();
     case wire::Step::kMarkDirectory:
       return step.mark_directory().dir();
     case wire::Step::kSetLock:

@@ -22,13 +22,16 @@ class TableNodes {
   auto end() const { return boost::make_indirect_iterator(nodes_.end()); }
 
   /// An index of size() appends.
-  void put(std::size_t index, const wire::Peer& peer, wire::Roster::State state = wire::Roster::IN) {
+  void put(std::size_t index, const wire::Peer& peer, wire::Roster::State state = wire::Roster::IN,
+           bool is_ineligible = false) {
     auto node = std::make_shared<Node>();
     *node->mutable_peer() = peer;
     node->set_state(state);
+    node->set_is_ineligible(is_ineligible);
     (index == size() ? nodes_.emplace_back() : nodes_.at(index)) = std::move(node);
   }
   void add(const wire::Peer& peer, wire::Roster::State state = wire::Roster::IN) { put(size(), peer, state); }
+  void add(const Node& node) { put(size(), node.peer(), node.state(), node.is_ineligible()); }
 
  private:
   friend class TableNodePool;

@@ -118,7 +118,7 @@ TEST(Growth, DfIsOneRequest) {
   const auto cost_with = [](std::size_t nodes) {
     GrowthBed bed(nodes, {});
     const auto df = [](FileSystem& files) -> awaitable<Result<void>> {
-      CO_TRY(const auto space, co_await files.client().recent_space());
+      CO_TRY(const auto space, co_await files.client().recent_space(kDefaultClass));
       EXPECT_GT(space.bytes_total, 0);
       co_return Result<void>();
     };

@@ -329,7 +329,7 @@ awaitable<Result<void>> Copies::push(ArcNumber arc, std::string block, std::uint
   if (!part) co_return part.error();
   Request request;
   auto& put = *request.header.mutable_put_block();
-  put.set_arc(arc);
+  put.set_table(arc);
   put.set_block(std::move(block));
   put.set_crc(part->block_crc);
   put.set_passed_on(true);

@@ -166,7 +166,7 @@ awaitable<void> Copies::send(std::shared_ptr<Put> put, Replica to) {
     if (!members || !members->leads) break;
     Request request;
     auto& out = *request.header.mutable_put_block();
-    out.set_arc(put->arc);
+    out.set_table(put->arc);
     out.set_block(put->block);
     out.set_crc(put->crc);
     out.set_passed_on(true);
@@ -193,19 +193,19 @@ void Copies::note_missed(const Put& put, const Members& members) {
 
 awaitable<Result<void>> Copies::put_here(wire::PutBlock put, Bytes contents) {
   auto refused = [&]() -> std::optional<Error> {
-    auto members = members_of(put.arc());
-    if (!members) return Error{Errc::not_owner, fmt::format("this node has no replica of arc {}", put.arc())};
+    auto members = members_of(put.table());
+    if (!members) return Error{Errc::not_owner, fmt::format("this node has no replica of arc {}", put.table())};
     if (put.has_to())
       if (auto meant = meant_for(members->self, put.to()); !meant) return meant.error();
     if (!put.copy() && (members->term > put.term() || members->view_index > put.view_index()))
-      return Error{Errc::stale, fmt::format("arc {} has a newer leader or Raft configuration", put.arc())};
-    if (dropped(put.arc(), put.block()))
+      return Error{Errc::stale, fmt::format("arc {} has a newer leader or Raft configuration", put.table())};
+    if (dropped(put.table(), put.block()))
       return Error{Errc::stale, fmt::format("block {} was deleted", hex(put.block()))};
     return std::nullopt;
   };
   if (auto error = refused()) co_return *error;
   const auto priority = put.copy() ? Priority::repair : Priority::user;
-  CO_TRY_VOID(co_await blocks_.put(put.arc(), put.block(), std::move(contents), put.crc(), priority));
+  CO_TRY_VOID(co_await blocks_.put(put.table(), put.block(), std::move(contents), put.crc(), priority));
   // Checked again after the write. During it, a learner of a newer view may have asked for the blocks here, and not
   // have heard of this one. If this member acknowledged the block, the learner might never get it.
   if (auto error = refused()) co_return *error;

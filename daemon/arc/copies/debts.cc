@@ -78,7 +78,7 @@ awaitable<Result<void>> Copies::pay(ArcNumber arc, Replica member, bool votes) {
 awaitable<Result<void>> Copies::tell_dropped(ArcNumber arc, Replica member, std::vector<std::string> blocks) {
   Request request;
   auto& drop = *request.header.mutable_drop_block();
-  drop.set_arc(arc);
+  drop.set_table(arc);
   drop.set_passed_on(true);
   for (auto& block : blocks) drop.add_blocks(std::move(block));
   CO_TRY_VOID(co_await call(member, std::move(request), kDropTimeout));

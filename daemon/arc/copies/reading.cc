@@ -46,7 +46,7 @@ awaitable<Result<BlockStore::Part>> Copies::get(ArcNumber arc, std::string block
 awaitable<Result<BlockStore::Part>> Copies::fetch(ArcNumber arc, std::string block, Replica from) {
   Request request;
   auto& get = *request.header.mutable_get_block();
-  get.set_arc(arc);
+  get.set_table(arc);
   get.set_block(block);
   get.set_length(kBlockBytesMax);
   get.set_here(true);

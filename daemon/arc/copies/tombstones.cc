@@ -2,14 +2,14 @@
 
 namespace chordfs {
 
-void Tombstones::add(ArcNumber arc, const std::string& block, Time now) {
+void Tombstones::add(TableId table, const std::string& block, Time now) {
   forget_old(now);
-  dropped_[{arc, block}] = now + kTombstoneTime;
-  order_.emplace_back(now + kTombstoneTime, Block(arc, block));
+  dropped_[{table, block}] = now + kTombstoneTime;
+  order_.emplace_back(now + kTombstoneTime, Block(table, block));
 }
 
-bool Tombstones::has(ArcNumber arc, const std::string& block, Time now) const {
-  const auto found = dropped_.find({arc, block});
+bool Tombstones::has(TableId table, const std::string& block, Time now) const {
+  const auto found = dropped_.find({table, block});
   return found != dropped_.end() && now < found->second;
 }
 

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "proto/base/runtime.h"
-#include "proto/id/id.h"
+#include "proto/wire/table_id.h"
 
 namespace chordfs {
 
@@ -20,12 +20,12 @@ inline constexpr std::size_t kTombstonesMax = 200'000;
 
 class Tombstones {
  public:
-  void add(ArcNumber arc, const std::string& block, Time now);
-  bool has(ArcNumber arc, const std::string& block, Time now) const;
-  void erase(ArcNumber arc, const std::string& block) { dropped_.erase({arc, block}); }
+  void add(TableId table, const std::string& block, Time now);
+  bool has(TableId table, const std::string& block, Time now) const;
+  void erase(TableId table, const std::string& block) { dropped_.erase({table, block}); }
 
  private:
-  using Block = std::pair<ArcNumber, std::string>;
+  using Block = std::pair<TableId, std::string>;
   void forget_old(Time now);
 
   std::map<Block, Time> dropped_;  ///< Until when, as it was said last.

@@ -18,7 +18,7 @@ constexpr Duration kWalkPauseMin = 5s;
 }  // namespace
 
 Garbage::Garbage(Runtime& runtime, BlockStore& blocks, RingClient& client, Duration every,
-                 std::function<std::uint64_t(ArcNumber)> epoch_of)
+                 std::function<std::uint64_t(TableId)> epoch_of)
     : runtime_(runtime),
       blocks_(blocks),
       client_(client),
@@ -66,16 +66,16 @@ awaitable<void> Garbage::walk_unconfirmed() {
 }
 
 awaitable<Result<void>> Garbage::walk_changed_arcs() {
-  std::map<ArcNumber, std::uint64_t> changed;
-  for (const auto arc : blocks_.arcs())
-    if (epoch_of_(arc) != 0 && epoch_of_(arc) != walked_[arc]) changed[arc] = epoch_of_(arc);
+  std::map<TableId, std::uint64_t> changed;
+  for (const auto table : blocks_.tables())
+    if (epoch_of_(table) != 0 && epoch_of_(table) != walked_[table]) changed[table] = epoch_of_(table);
   Questions questions;
   std::size_t collected = 0;
   Result<void> all;
-  for (const auto& [arc, epoch] : changed) {
+  for (const auto& [table, epoch] : changed) {
     std::string after;
     for (bool more = true; more;) {
-      CO_TRY(const auto page, co_await blocks_.list(arc, Buckets().set(), after));
+      CO_TRY(const auto page, co_await blocks_.list(table, Buckets().set(), after));
       for (const auto& block : page.blocks)
         questions[client_.arc_of_ino(ino_of_block(block.name.id))].push_back(block.name.id);
       more = page.more;
@@ -88,7 +88,7 @@ awaitable<Result<void>> Garbage::walk_changed_arcs() {
   }
   CO_TRY_VOID(co_await ask_all(std::move(questions), Blocks::all));
   if (all)
-    for (const auto& [arc, epoch] : changed) walked_[arc] = epoch;
+    for (const auto& [table, epoch] : changed) walked_[table] = epoch;
   co_return all;
 }
 
@@ -118,16 +118,16 @@ awaitable<Result<void>> Garbage::ask(ArcNumber arc, std::vector<std::string> blo
   const std::set<std::string_view> named(answer.named().begin(), answer.named().end());
   std::vector<BlockName> shards;
   for (const auto& block : blocks)
-    if (const auto of = client_.arc_of_block(block); named.contains(block) != is_recheck && epoch_of_(of) != 0)
+    if (const auto of = client_.table_of_block(block); named.contains(block) != is_recheck && epoch_of_(of) != 0)
       std::ranges::move(blocks_.possible_shards(of, block), std::back_inserter(shards));
   if (!shards.empty())
     CO_TRY_VOID(co_await blocks_.annotate([shards = std::move(shards), is_recheck](IndexEdit& index) {
       for (const auto& shard : shards) index.set_unconfirmed(shard, is_recheck && index.find(shard));
     }));
   REACHED_IF(is_recheck && !answer.garbage().empty(), "garbage is found after a change of holders");
-  std::map<ArcNumber, std::vector<std::string>> drops;
+  std::map<TableId, std::vector<std::string>> drops;
   for (auto& block : *answer.mutable_garbage()) {
-    const auto holder = client_.arc_of_block(block);
+    const auto holder = client_.table_of_block(block);
     drops[holder].push_back(std::move(block));
   }
   for (auto& [holder, garbage] : drops) {

@@ -30,10 +30,10 @@ TUNABLE(std::size_t, kBlocksCollected, 100'000, 8);
 class Garbage {
  public:
   /// `every` is the pause between two looks for arcs whose holders have changed. New blocks are asked about up to
-  /// twenty times as often. `epoch_of` returns that of an arc's placement table, or 0 without one. Then a node can miss
+  /// twenty times as often. `epoch_of` returns that of a placement table, or 0 without one. Then a node can miss
   /// a deletion unnoticed, so it keeps asking about all blocks of the arc.
   Garbage(Runtime& runtime, BlockStore& blocks, RingClient& client, Duration every,
-          std::function<std::uint64_t(ArcNumber)> epoch_of);
+          std::function<std::uint64_t(TableId)> epoch_of);
 
   void start();
   awaitable<void> stop();
@@ -54,8 +54,8 @@ class Garbage {
   BlockStore& blocks_;
   RingClient& client_;
   const Duration every_;
-  const std::function<std::uint64_t(ArcNumber)> epoch_of_;
-  std::map<ArcNumber, std::uint64_t> walked_;  ///< All blocks of each arc were asked about under this epoch.
+  const std::function<std::uint64_t(TableId)> epoch_of_;
+  std::map<TableId, std::uint64_t> walked_;  ///< All blocks of each table were asked about under this epoch.
   TaskGroup tasks_;
 };
 

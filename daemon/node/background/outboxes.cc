@@ -99,7 +99,7 @@ awaitable<Outboxes::Left> Outboxes::go_through(ArcNumber number, int& portions) 
 }
 
 awaitable<std::size_t> Outboxes::drop_blocks(ArcNumber number, const wire::QueryAnswer& listed) {
-  std::map<ArcNumber, std::pair<std::vector<std::string>, std::vector<std::uint64_t>>> drops;
+  std::map<TableId, std::pair<std::vector<std::string>, std::vector<std::uint64_t>>> drops;
   std::set<Session> writers;
   wire::Operation cleared;
   for (const auto& entry : listed.outbox()) {
@@ -110,7 +110,7 @@ awaitable<std::size_t> Outboxes::drop_blocks(ArcNumber number, const wire::Query
       cleared.mutable_clear_outbox()->add_seqs(entry.seq());
       continue;
     }
-    auto& drop = drops[client_.arc_of_block(entry.block())];
+    auto& drop = drops[client_.table_of_block(entry.block())];
     drop.first.push_back(entry.block());
     drop.second.push_back(entry.seq());
   }

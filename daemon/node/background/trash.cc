@@ -45,58 +45,101 @@ Duration Trash::keep() const {
   return settings.has_keep_deleted_seconds() ? std::chrono::seconds(settings.keep_deleted_seconds()) : options_.keep;
 }
 
-std::int64_t Trash::keep_after() const {
+std::int64_t Trash::keep_after(ClassNumber number) const {
+  const auto& state = classes_.at(number);
   const auto now = clock_.now();
   const bool gave_up_all =
-      runtime_.now() < short_at_ + 2 * kShortageEvery && now - given_up_to_ < (2 * kKeptAtLeast).count();
+      runtime_.now() < state.short_at + 2 * kShortageEvery && now - state.given_up_to < (2 * kKeptAtLeast).count();
   // Then also those go that were removed while a clock was far ahead.
   if (gave_up_all || (settings_.is_confirmed() && keep() == Duration::zero()))
     return std::numeric_limits<std::int64_t>::max();
-  return std::max(std::min(given_up_to_, now), settings_.is_confirmed() ? clock_.at_least_ago(keep()) : 0);
+  return std::max(std::min(state.given_up_to, now), settings_.is_confirmed() ? clock_.at_least_ago(keep()) : 0);
 }
 
-void Trash::look_at_own_disk() {
-  if (!std::exchange(has_refused_, false)) {
-    if (runtime_.now() >= writer_at_ + kWriterExpectedFor || !options_.is_ring_nearly_full()) return;
-    if (arcs_.disk_space().room == Room::blocks && runtime_.now() < short_at_ + kShortageEvery) return;
+Time Trash::short_at() const {
+  return std::ranges::max(classes_, {}, &ClassState::short_at).short_at;
+}
+
+void Trash::saw_writer(ClassNumber number, bool was_refused) {
+  auto& state = classes_.at(number);
+  // A node's --capacity and its metadata limit every class.
+  state.writer_at = classes_.front().writer_at = runtime_.now();
+  state.has_refused = state.has_refused || was_refused;
+}
+
+void Trash::look_at_own_disks(ClassNumber number) {
+  auto& state = classes_.at(number);
+  if (!std::exchange(state.has_refused, false)) {
+    if (runtime_.now() >= state.writer_at + kWriterExpectedFor || !options_.is_ring_nearly_full(number)) return;
+    if (arcs_.disk_space().room == Room::blocks && runtime_.now() < state.short_at + kShortageEvery) return;
   }
-  options_.tell(++shortages_);
-  give_way();
+  options_.tell(number, ++state.shortages);
+  give_way(number);
 }
 
-void Trash::heard(std::uint64_t shortages) {
-  if (shortages <= shortages_) return;
+void Trash::heard(const wire::Request& request) {
+  heard(kDefaultClass, request.shortages());
+  for (int i = 0; i < std::min<int>(request.class_shortages_size(), kClassesMax - 1); ++i)
+    heard(static_cast<ClassNumber>(i + 1), request.class_shortages(i));
+}
+
+void Trash::heard(ClassNumber number, std::uint64_t shortages) {
+  auto& state = classes_.at(number);
+  if (shortages <= state.shortages) return;
   // The first count that a node hears after its start may be of shortages long ago.
-  const bool is_news = std::exchange(shortages_, shortages) != 0;
-  options_.tell(shortages_);
-  if (is_news && runtime_.now() >= short_at_ + kTrashEvery / 2) give_way();
+  const bool is_news = std::exchange(state.shortages, shortages) != 0;
+  options_.tell(number, shortages);
+  if (is_news) give_way(number);
 }
 
-void Trash::give_way() {
-  short_at_ = runtime_.now();
+void Trash::give_way(ClassNumber to) {
   const auto now = clock_.now();
-  given_up_to_ = now - std::clamp<std::int64_t>(now - given_up_to_, 0, keep().count()) / 2;
+  for (ClassNumber number = 0; number < kClassesMax; ++number) {
+    auto& state = classes_.at(number);
+    if (!covers_disks(settings_.known().classes(), to, number) || runtime_.now() < state.short_at + kTrashEvery / 2)
+      continue;
+    state.short_at = runtime_.now();
+    state.given_up_to = now - std::clamp<std::int64_t>(now - state.given_up_to, 0, keep().count()) / 2;
+  }
 }
 
 // ---- What is there ----
 
 void Trash::filled(ArcNumber arc) {
   // What comes now is younger than what is known to be there.
-  if (!filled_.contains(arc) || looking_ == arc) look_at(arc);
+  if (usage_of(arc, kDefaultClass) == nullptr || looking_ == arc) look_at(arc);
 }
 
-std::uint64_t Trash::bytes() const {
+const wire::TrashUsage* Trash::usage_of(ArcNumber arc, ClassNumber number) const {
+  const auto filled = filled_.find(arc);
+  if (filled == filled_.end()) return nullptr;
+  const auto& parts = filled->second.classes();
+  const auto found = std::ranges::find(parts, number, &wire::TrashUsage::storage_class);
+  return found == parts.end() ? nullptr : &*found;
+}
+
+std::uint64_t Trash::bytes(ClassNumber number) const {
   std::uint64_t sum = 0;
-  for (const auto& [arc, usage] : filled_)
-    if (arcs_.leads(arc)) sum += usage.bytes();
+  for (const auto& [arc, all] : filled_)
+    if (const auto* usage = usage_of(arc, number); usage != nullptr && arcs_.leads(arc)) sum += usage->bytes();
   return sum;
 }
 
 void Trash::add_status(wire::Status& status) const {
-  bool any = runtime_.now() < freed_at_ + kFreedWithin;
-  for (const auto& [arc, usage] : filled_) any = any || (usage.inodes() > 0 && arcs_.leads(arc));
-  status.set_trash_bytes(bytes());
-  status.set_trash_gives_way(any);
+  ClassSet filled, gives_way;
+  for (const auto& [arc, usage] : filled_) {
+    if (!arcs_.leads(arc)) continue;
+    status.set_trash_bytes(status.trash_bytes() + usage.bytes());
+    for (const auto& part : usage.classes())
+      if (part.inodes() > 0) filled.set(class_of(part));
+  }
+  if (runtime_.now() < freed_at_ + kFreedWithin) filled.set();
+  const auto& classes = settings_.known().classes();
+  for (ClassNumber to = 0; to < count_classes(classes); ++to)
+    for (ClassNumber number = 0; number < kClassesMax; ++number)
+      if (filled[number] && covers_disks(classes, to, number)) gives_way.set(to);
+  status.set_trash_gives_way(gives_way[kDefaultClass]);
+  status.set_trash_gives_way_to(static_cast<std::uint32_t>(gives_way.to_ulong()));
 }
 
 awaitable<bool> Trash::look(ArcNumber arc) {
@@ -114,32 +157,36 @@ awaitable<bool> Trash::look(ArcNumber arc) {
   co_return static_cast<bool>(usage) && filled_.contains(arc);
 }
 
-awaitable<void> Trash::expire(ArcNumber arc) {
-  for (int portion = 0; portion < kExpiriesAtOnce; ++portion) {
-    const auto before = keep_after(), now = clock_.now();
+awaitable<void> Trash::expire(ArcNumber arc, ClassNumber number) {
+  for (int portion = 0; portion < kExpiriesAtOnce && usage_of(arc, number) != nullptr; ++portion) {
+    const auto before = keep_after(number), now = clock_.now();
     // Names stay up to a hundredth of their time longer, so that many go in one log entry.
     const auto grace = portion == 0 && before < now ? std::min(now - before, keep().count()) / 100 : 0;
-    const auto had = filled_.at(arc);
+    const auto had = *usage_of(arc, number);
     if (had.oldest() >= before - grace) co_return;
     if (std::min(had.oldest(), now) > now - keep().count() && runtime_.now() >= logged_at_ + kLogGivingWayEvery) {
       logged_at_ = runtime_.now();
-      spdlog::warn("the ring is nearly full: files are purged from the trash early, the oldest first");
+      spdlog::warn("{} is nearly full: files are purged from the trash early, the oldest first",
+                   number == kDefaultClass ? "the ring" : "class " + class_name(settings_.known().classes(), number));
     }
     wire::Operation operation;
     operation.mutable_expire()->set_before(before);
+    operation.mutable_expire()->set_storage_class(number);
     std::ignore = co_await propose_(arc, std::move(operation));
     if (had.inodes() > 0) expect_room();
-    if (!co_await look(arc) || filled_.at(arc).oldest() == had.oldest()) co_return;
+    if (!co_await look(arc)) co_return;
+    if (const auto* left = usage_of(arc, number); left != nullptr && left->oldest() == had.oldest()) co_return;
   }
 }
 
 awaitable<void> Trash::rounds() {
   for (;;) {
     co_await runtime_.sleep(kTrashEvery);
-    look_at_own_disk();
+    for (ClassNumber number = 0; number < kClassesMax; ++number) look_at_own_disks(number);
     for (const auto arc : std::set(unknown_)) co_await look(arc);
     std::erase_if(filled_, [this](const auto& one) { return !arcs_.leads(one.first); });
-    for (const auto& [arc, usage] : std::map(filled_)) co_await expire(arc);
+    for (const auto& [arc, usage] : std::map(filled_))
+      for (const auto& part : usage.classes()) co_await expire(arc, class_of(part));
   }
 }
 

@@ -5,11 +5,13 @@
 // The trash gives way when writers need space: when one is refused, or goes on writing while much of the ring is nearly
 // full. The node that sees this counts up a number that every request between nodes carries: blocks lie all over the
 // ring, so every leader has to hear of it. At each step that they hear of, leaders halve the time that they keep. So
-// the oldest files go first, and not many more than are needed.
+// the oldest files go first, and not many more than are needed. Each storage class has its own count, which concerns
+// only the classes that lie on its disks.
 //
 // Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction. Errors stay inside: what failed is
 // tried again in the next round.
 
+#include <array>
 #include <functional>
 #include <map>
 #include <optional>
@@ -21,15 +23,16 @@
 #include "daemon/node/shared/ring_clock.h"
 #include "daemon/node/shared/settings_watch.h"
 #include "proto/wire/rpc.pb.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs {
 
 class Trash final : public LeaderJob {
  public:
   struct Options {
-    Duration keep{};                          ///< Unless the ring's settings say otherwise.
-    std::function<void(std::uint64_t)> tell;  ///< Passes the count of shortages on to other nodes.
-    std::function<bool()> is_ring_nearly_full;
+    Duration keep{};                                       ///< Unless the ring's settings say otherwise.
+    std::function<void(ClassNumber, std::uint64_t)> tell;  ///< Passes the count of shortages on to other nodes.
+    std::function<bool(ClassNumber)> is_ring_nearly_full;
   };
   Trash(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, RingClock& clock, Options options,
         Propose propose);
@@ -38,7 +41,7 @@ class Trash final : public LeaderJob {
   awaitable<void> stop() override;
 
   /// What was removed after this time is to stay.
-  std::int64_t keep_after() const;
+  std::int64_t keep_after(ClassNumber number = kDefaultClass) const;
   /// A name has gone into the arc's trash.
   void filled(ArcNumber arc);
   /// What the arc's trash holds has to be found out anew.
@@ -47,25 +50,32 @@ class Trash final : public LeaderJob {
   /// Something removed is about to make room, or to come into the trash: a writer at a full disk had better wait.
   void expect_room() { freed_at_ = runtime_.now(); }
   /// A program has written through this node, or has been refused for lack of space.
-  void saw_writer(bool was_refused) {
-    writer_at_ = runtime_.now();
-    has_refused_ = has_refused_ || was_refused;
-  }
-  /// The count of shortages that another node knows.
-  void heard(std::uint64_t shortages);
+  void saw_writer(ClassNumber number, bool was_refused);
+  /// Takes the counts of shortages that another node knows.
+  void heard(const wire::Request& request);
   /// When this node last heard of one.
-  Time short_at() const { return short_at_; }
+  Time short_at() const;
   void add_status(wire::Status& status) const;
   /// Of the arcs that this node leads.
-  std::uint64_t bytes() const;
+  std::uint64_t bytes(ClassNumber number) const;
 
  private:
+  struct ClassState {
+    std::uint64_t shortages = 0;
+    Time short_at = Time::min(), writer_at = Time::min();
+    bool has_refused = false;
+    std::int64_t given_up_to = 0;  ///< What was removed before goes because room was needed.
+  };
+
   awaitable<void> rounds();
-  void look_at_own_disk();
-  void give_way();
+  void look_at_own_disks(ClassNumber number);
+  void heard(ClassNumber number, std::uint64_t shortages);
+  void give_way(ClassNumber to);
+  /// Returns null if the arc's trash has nothing of the class.
+  const wire::TrashUsage* usage_of(ArcNumber arc, ClassNumber number) const;
   Duration keep() const;
   awaitable<bool> look(ArcNumber arc);
-  awaitable<void> expire(ArcNumber arc);
+  awaitable<void> expire(ArcNumber arc, ClassNumber number);
 
   Runtime& runtime_;
   Arcs& arcs_;
@@ -76,10 +86,7 @@ class Trash final : public LeaderJob {
   std::map<ArcNumber, wire::TrashUsage> filled_;
   std::set<ArcNumber> unknown_;
   std::optional<ArcNumber> looking_;
-  std::uint64_t shortages_ = 0;
-  Time short_at_ = Time::min(), writer_at_ = Time::min();
-  bool has_refused_ = false;
-  std::int64_t given_up_to_ = 0;  ///< What was removed before goes because room was needed.
+  std::array<ClassState, kClassesMax> classes_;
   Time freed_at_ = Time::min(), logged_at_ = Time::min();
   TaskGroup tasks_;
 };

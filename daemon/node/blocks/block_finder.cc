@@ -105,7 +105,7 @@ awaitable<std::shared_ptr<BlockFinder::Search>> BlockFinder::search_once(TablePt
 Error BlockFinder::failure_of(const Search& search) {
   const auto& table = *search.table;
   const auto& silent = search.silent;
-  const auto block = fmt::format("block {} of arc {}", hex(search.get.block()), table.arc);
+  const auto block = fmt::format("block {} of arc {}", hex(search.get.block()), table.id);
   const bool only_out = std::ranges::all_of(silent, [&](NodeIndex node) { return table.is_out(node); });
   // One silent node may have the fragment that is missing.
   const auto enough_to_hide = search.has_seen_fragments ? 1 : table.row_of(search.get.block()).min_copies();
@@ -130,7 +130,7 @@ awaitable<Result<BlockPart>> BlockFinder::find(TablePtr table, wire::GetBlock ge
       continue;
     }
     if (planted(Defect::miss_not_confirmed)) co_return failure;
-    CO_TRY(auto newest, co_await tables_.fetch(table->arc));
+    CO_TRY(auto newest, co_await tables_.fetch(table->id));
     if (!newest || newest->version == table->version) co_return failure;
     REACHED("block search restarts with a newer table");
     table = std::move(newest);
@@ -140,7 +140,7 @@ awaitable<Result<BlockPart>> BlockFinder::find(TablePtr table, wire::GetBlock ge
 
 awaitable<Result<std::vector<BlockPart>>> BlockFinder::encode(TablePtr table, std::string block, Layout layout,
                                                               Priority priority) {
-  CO_TRY(const auto whole, co_await find(table, whole_block(table->arc, std::move(block), priority)));
+  CO_TRY(const auto whole, co_await find(table, whole_block(table->id, std::move(block), priority)));
   co_return encode_block(layout, whole);
 }
 

@@ -14,7 +14,7 @@ Request shard_request(const PlacementTable& table, ShardPlace place, const std::
                       Priority priority) {
   Request request{.header = {}, .payload = shard.bytes};
   auto& put = *request.header.mutable_put_block();
-  put.set_arc(table.arc);
+  put.set_table(table.id.number());
   put.set_block(block);
   put.set_crc(shard.checksum());
   put.set_passed_on(true);
@@ -30,9 +30,9 @@ Request shard_request(const PlacementTable& table, ShardPlace place, const std::
 }
 }  // namespace
 
-wire::GetBlock whole_block(ArcNumber arc, std::string block, Priority priority) {
+wire::GetBlock whole_block(TableId table, std::string block, Priority priority) {
   wire::GetBlock get;
-  get.set_arc(arc);
+  get.set_table(table.number());
   get.set_block(std::move(block));
   get.set_length(kBlockBytesMax);
   get.set_priority(std::to_underlying(priority));
@@ -98,7 +98,7 @@ awaitable<Result<BlockPart>> BlockPeers::read(TablePtr table, NodeIndex node, wi
   const auto& header = reply.header.block();
   if (crc32c(reply.payload.view()) != header.crc())
     co_return Error{Errc::corrupt,
-                    fmt::format("block {} of arc {} was corrupted in transit", hex(get.block()), get.arc())};
+                    fmt::format("block {} of arc {} was corrupted in transit", hex(get.block()), table_in(get))};
   co_return BlockPart{std::move(reply.payload), header.block_length(), header.block_crc(), header.crc()};
 }
 

@@ -16,7 +16,7 @@
 namespace chordfs {
 
 /// Returns a request for all bytes of a block.
-wire::GetBlock whole_block(ArcNumber arc, std::string block, Priority priority);
+wire::GetBlock whole_block(TableId table, std::string block, Priority priority);
 
 class BlockPeers {
  public:

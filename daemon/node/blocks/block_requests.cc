@@ -7,6 +7,7 @@
 #include "daemon/node/blocks/block_service.h"
 #include "daemon/node/shared/delete_blocks.h"
 #include "proto/base/reached.h"
+#include "proto/cluster/safety.h"
 #include "proto/state/defects.h"
 
 namespace chordfs {
@@ -43,14 +44,33 @@ void describe(BlockStore::Listed stored, wire::BucketsReply::Block& listed) {
 }
 }  // namespace
 
-Result<void> BlockService::check(ArcNumber arc, std::string_view block) const {
-  if (block.size() == kBlockIdBytes && arc < tables_.arcs()) return {};
+Result<void> BlockService::check(TableId id, std::string_view block) const {
+  if (block.size() == kBlockIdBytes && id.is_among(tables_.arcs())) return {};
   return {Errc::bad_message, "malformed request: the block ID has the wrong size, or the arc does not exist"};
 }
 
-Result<Reply> BlockService::with_table(Result<Reply> reply, ArcNumber arc, std::uint64_t version,
-                                       bool is_direct) const {
-  const auto& table = tables_.known(arc);
+/// Inodes may have a class that the roster has lost in `chordfs recover`. The heartbeats then bring it back.
+Error BlockService::await_class(TableId id) {
+  if (id.storage_class() >= count_classes() && options_.may_have_classes()) {
+    classes_needed_ = id.storage_class() + 1;
+    roster_.hurry();
+  }
+  return {Errc::busy, fmt::format("arc {} has no block placement table yet", id)};
+}
+
+/// A table may lag behind a change of tags, and a writer must not take that for a full disk.
+Result<void> BlockService::check_disks(const PlacementTable& table) {
+  const auto& disks = store_.disks();
+  const auto self = peers_.self_in(table);
+  if (table.id.is_default() || (disks.check_known(table.id) && disks.has_disk_for(disks.tag_of(table.id))) ||
+      (self != PlacementTable::kNobody && table.nodes[self].is_ineligible()))
+    return {};
+  roster_.heard(table.roster);
+  return {Errc::busy, fmt::format("this node has no disk for the blocks of arc {}", table.id)};
+}
+
+Result<Reply> BlockService::with_table(Result<Reply> reply, TableId id, std::uint64_t version, bool is_direct) const {
+  const auto& table = tables_.known(id);
   if (!table || table->version == version || (!reply && !is_direct)) return reply;
   if (!reply) reply = error_reply(reply.error());
   *reply->header.mutable_placement() = table->to_wire();
@@ -60,11 +80,11 @@ Result<Reply> BlockService::with_table(Result<Reply> reply, ArcNumber arc, std::
 // ---- Put ----
 
 awaitable<Result<Reply>> BlockService::put(wire::PutBlock put, Bytes contents) {
-  CO_TRY_VOID(check(put.arc(), put.block()));
-  const auto arc = put.arc();
+  CO_TRY_VOID(check(table_in(put), put.block()));
+  const auto id = table_in(put);
   const auto version = put.version();
   const bool is_direct = put.direct(), is_copy = put.has_from();
-  if (!put.passed_on() && !is_direct && !arcs_.leads(arc)) co_return arcs_.not_owner(arc);
+  if (!put.passed_on() && !is_direct && !arcs_.leads(id.arc())) co_return arcs_.not_owner(id.arc());
   if (is_copy) {
     CO_TRY(contents, co_await read_source(put.from()));
     put.set_crc(crc32c(contents.view()));
@@ -76,53 +96,58 @@ awaitable<Result<Reply>> BlockService::put(wire::PutBlock put, Bytes contents) {
   const auto crc = put.crc();
   auto reply = co_await put_for_client(std::move(put), std::move(contents));
   if (reply && is_copy) reply->header.mutable_block()->set_crc(crc);
-  co_return with_table(std::move(reply), arc, version, is_direct);
+  co_return with_table(std::move(reply), id, version, is_direct);
 }
 
 awaitable<Result<Bytes>> BlockService::read_source(wire::GetBlock get) {
-  CO_TRY_VOID(check(get.arc(), get.block()));
+  CO_TRY_VOID(check(table_in(get), get.block()));
   // In a small ring this node has most blocks itself.
   if (auto here = co_await read_locally(get)) co_return std::move(here->bytes);
   co_return co_await client_.get_block(get.block(), get.offset(), get.length());
 }
 
 awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes contents) {
-  if (put.version() == 0) {
+  if (put.version() == 0 && table_in(put).is_default()) {
     CO_TRY_VOID(co_await legacy_.put_here(std::move(put), std::move(contents)));
     co_return Reply();
   }
   CO_TRY_VOID(peers_.check_addressee(put.to().peer().node()));
-  CO_TRY(const auto table, co_await tables_.at_least(put.arc(), put.version()));
+  CO_TRY(const auto table, co_await tables_.at_least(table_in(put), put.version()));
   const bool is_same_epoch = table && table->epoch <= put.version() && put.version() <= table->version;
   if ((!is_same_epoch && !planted(Defect::epoch_ignored)) || state_ == wire::Roster::FORGOTTEN)
-    co_return Error{Errc::not_owner, fmt::format("the holders of the blocks of arc {} have changed", put.arc())};
+    co_return Error{Errc::not_owner, fmt::format("the holders of the blocks of arc {} have changed", table_in(put))};
+  if (table) CO_TRY_VOID(check_disks(*table));
   CO_TRY(const auto shard, shard_numbered(put.shard()));
   auto part = shard.is_fragment() ? BlockPart{std::move(contents), put.block_length(), put.block_crc(), put.crc()}
                                   : BlockPart::whole(std::move(contents), put.crc());
   const auto priority = priority_from_number(put.priority());
   const auto block_length = part.block_length;
-  auto storing = deleter_.store_unless_deleted({put.arc(), put.block(), shard}, std::move(part), priority);
+  auto storing = deleter_.store_unless_deleted({table_in(put), put.block(), shard}, std::move(part), priority);
   if (priority == Priority::user) {
-    CO_TRY_VOID(co_await tables_.under_epoch(put.arc(), std::move(storing)));
+    CO_TRY_VOID(co_await tables_.under_epoch(table_in(put), std::move(storing)));
   } else {
     // No acknowledgement rests on a conversion, so comparisons need not wait while it yields to users.
     CO_TRY_VOID(co_await std::move(storing));
     // The shard may be surplus by now, and a sender that has died asks for no survey. A block near the code's minimum
     // length passes through replicas, because its fragments do not tell that length exactly.
-    const auto& newest = tables_.known(put.arc());
+    const auto& newest = tables_.known(table_in(put));
     REACHED_IF(newest && newest->layout_for(block_length) != shard.layout, "conversion brings an unwanted shard");
     if (newest && (newest->epoch > put.version() || newest->layout_for(block_length) != shard.layout))
-      surveyor_.survey_soon(put.arc());
+      surveyor_.survey_soon(table_in(put));
   }
   Reply reply;
   // Clients hear of it while the blocks that they have under way still fit.
-  if (arcs_.disk_space().room != Room::blocks || store_.disks().left_below_limit() < kBlockBytesMax)
+  const auto& disks = store_.disks();
+  if (const auto tag = disks.tag_of(table_in(put)); arcs_.disk_space().room != Room::blocks ||
+                                                    disks.left_below_limit() < kBlockBytesMax ||
+                                                    (!tag.empty() && disks.free(tag) == 0))
     *reply.header.add_full() = options_.self;
   co_return reply;
 }
 
 awaitable<Result<Reply>> BlockService::put_for_client(wire::PutBlock put, Bytes contents) {
-  CO_TRY(auto table, co_await tables_.at_least(put.arc(), put.version()));
+  CO_TRY(auto table, co_await tables_.at_least(table_in(put), put.version()));
+  if (!table && !table_in(put).is_default()) co_return await_class(table_in(put));
   if (!table) {
     const auto outcome = co_await legacy_.put(put, contents);
     if (!outcome.table) co_return outcome.result ? Result<Reply>(Reply()) : outcome.result.error();
@@ -133,9 +158,9 @@ awaitable<Result<Reply>> BlockService::put_for_client(wire::PutBlock put, Bytes 
     if (reply.code() != Errc::not_owner ||
         (put.direct() && !table->row_of(put.block()).is_any_holder(peers_.self_in(*table))))
       co_return reply;
-    CO_TRY(table, co_await tables_.fetch(put.arc()));
+    CO_TRY(table, co_await tables_.fetch(table_in(put)));
   }
-  co_return Error{Errc::busy, fmt::format("the holders of the blocks of arc {} are changing", put.arc())};
+  co_return Error{Errc::busy, fmt::format("the holders of the blocks of arc {} are changing", table_in(put))};
 }
 
 awaitable<Result<Reply>> BlockService::put_with(TablePtr table, wire::PutBlock put, Bytes contents) {
@@ -149,6 +174,7 @@ awaitable<Result<Reply>> BlockService::put_with(TablePtr table, wire::PutBlock p
   if (!outcome.result && outcome.result.code() != Errc::disk_full) co_return outcome.result.error();
   auto reply = outcome.result ? Reply() : error_reply(outcome.result.error());
   reply.header.mutable_full()->Add(outcome.full.begin(), outcome.full.end());
+  if (!outcome.full.empty()) reply.header.set_full_class(table_in(put).storage_class());
   co_return reply;
 }
 
@@ -178,11 +204,11 @@ awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock pu
 // ---- Get ----
 
 awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
-  CO_TRY_VOID(check(get.arc(), get.block()));
+  CO_TRY_VOID(check(table_in(get), get.block()));
   CO_TRY_VOID(peers_.check_addressee(get.to()));
   if (get.inventory()) {
-    CO_TRY_VOID(co_await deleter_.look_in_quarantine(get.arc(), get.block()));
-    CO_TRY(auto shards, co_await store_.inventory(get.arc(), get.block()));
+    CO_TRY_VOID(co_await deleter_.look_in_quarantine(table_in(get), get.block()));
+    CO_TRY(auto shards, co_await store_.inventory(table_in(get), get.block()));
     Reply reply;
     for (auto& stored : shards) describe(std::move(stored), *reply.header.mutable_block()->add_inventory());
     co_return reply;
@@ -191,34 +217,34 @@ awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
   const auto priority = priority_from_number(get.priority());
   Result<BlockPart> part;
   if (get.here()) {
-    part = co_await store_.get({get.arc(), get.block(), shard}, get.offset(), get.length(), priority);
+    part = co_await store_.get({table_in(get), get.block(), shard}, get.offset(), get.length(), priority);
   } else if (shard.is_fragment()) {
-    part = co_await rebuild({get.arc(), get.block(), shard}, get.version(), priority);
+    part = co_await rebuild({table_in(get), get.block(), shard}, get.version(), priority);
   } else {
     part = co_await read_locally(get);
-    if (needs_other_node(part.code(), priority) && get.may_refer() && tables_.known(get.arc())) {
+    if (needs_other_node(part.code(), priority) && get.may_refer() && tables_.known(table_in(get))) {
       Reply referral;
       referral.header.mutable_block()->set_referred(true);
-      co_return with_table(std::move(referral), get.arc(), get.version(), get.direct());
+      co_return with_table(std::move(referral), table_in(get), get.version(), get.direct());
     }
     if (needs_other_node(part.code(), priority)) part = co_await read_anywhere(get);
     // It may be this node that is cut off, and the client would keep asking it.
     const bool lacks_answers = part.code() == Errc::busy || part.code() == Errc::unavailable;
-    if (lacks_answers && !get.direct() && get.to().empty() && !arcs_.leads(get.arc())) {
+    if (lacks_answers && !get.direct() && get.to().empty() && !arcs_.leads(table_in(get).arc())) {
       REACHED("node that finds no holder sends the reader to the leader");
-      co_return arcs_.not_owner(get.arc());
+      co_return arcs_.not_owner(table_in(get).arc());
     }
   }
   // Programs see only an I/O error, so the log says which file on which disk has failed.
   if (part.code() == Errc::corrupt || (part.code() == Errc::io_error && !get.here()))
     spdlog::error("{}", part.error().text());
   auto reply = part ? Result<Reply>(reply_with(*std::move(part))) : part.error();
-  co_return get.here() ? std::move(reply) : with_table(std::move(reply), get.arc(), get.version(), get.direct());
+  co_return get.here() ? std::move(reply) : with_table(std::move(reply), table_in(get), get.version(), get.direct());
 }
 
 awaitable<Result<BlockPart>> BlockService::read_locally(wire::GetBlock get) {
   const auto priority = priority_from_number(get.priority());
-  for (const auto& name : store_.possible_shards(get.arc(), get.block())) {
+  for (const auto& name : store_.possible_shards(table_in(get), get.block())) {
     if (!name.shard.is_fragment() || name.shard.is_parity()) continue;
     CO_TRY(const auto entry, co_await store_.find(name));
     if (!entry) continue;
@@ -229,20 +255,21 @@ awaitable<Result<BlockPart>> BlockService::read_locally(wire::GetBlock get) {
     const auto left = part.block_length - std::min(get.offset(), part.block_length);
     co_return left < part.bytes.size() ? BlockPart{part.bytes.slice(0, left), part.block_length, part.block_crc} : part;
   }
-  co_return co_await store_.get(get.arc(), get.block(), get.offset(), get.length(), priority);
+  co_return co_await store_.get(table_in(get), get.block(), get.offset(), get.length(), priority);
 }
 
 awaitable<Result<BlockPart>> BlockService::rebuild(BlockName fragment, std::uint64_t version, Priority priority) {
-  CO_TRY(auto table, co_await tables_.at_least(fragment.arc, version));
-  if (!table) co_return Error{Errc::no_block, fmt::format("arc {} has no erasure-coded blocks", fragment.arc)};
+  CO_TRY(auto table, co_await tables_.at_least(fragment.table, version));
+  if (!table) co_return Error{Errc::no_block, fmt::format("arc {} has no erasure-coded blocks", fragment.table)};
   CO_TRY(auto shards, co_await finder_.encode(std::move(table), fragment.id, fragment.shard.layout, priority));
   co_return std::move(shards[planted(Defect::rebuilt_for_wrong_slot) ? 0 : fragment.shard.slot]);
 }
 
 awaitable<Result<BlockPart>> BlockService::read_anywhere(wire::GetBlock get) {
-  CO_TRY(const bool is_deleted, co_await deleter_.is_deleted(get.arc(), get.block()));
+  CO_TRY(const bool is_deleted, co_await deleter_.is_deleted(table_in(get), get.block()));
   if (is_deleted) co_return Error{Errc::no_block, fmt::format("block {} was deleted", hex(get.block()))};
-  CO_TRY(auto table, co_await tables_.at_least(get.arc(), get.version()));
+  CO_TRY(auto table, co_await tables_.at_least(table_in(get), get.version()));
+  if (!table && !table_in(get).is_default()) co_return await_class(table_in(get));
   if (!table) {
     auto outcome = co_await legacy_.get(get);
     if (!outcome.table) co_return std::move(outcome.result);
@@ -254,23 +281,30 @@ awaitable<Result<BlockPart>> BlockService::read_anywhere(wire::GetBlock get) {
 // ---- Drop ----
 
 awaitable<Result<Reply>> BlockService::drop(wire::DropBlock drop) {
-  const auto arc = drop.arc();
+  const auto id = table_in(drop);
+  const auto arc = id.arc();
   if (drop.blocks().empty()) co_return Reply();
-  for (const auto& block : drop.blocks()) CO_TRY_VOID(check(arc, block));
+  for (const auto& block : drop.blocks()) CO_TRY_VOID(check(id, block));
   std::vector<std::string> blocks(drop.blocks().begin(), drop.blocks().end());
   const auto disposal = drop.quarantine() ? Disposal::quarantine : Disposal::erase;
-  if (drop.passed_on() && drop.to().empty()) {
+  if (drop.passed_on() && drop.to().empty() && id.is_default()) {
     CO_TRY_VOID(co_await legacy_.drop_here(arc, std::move(blocks)));
   } else if (drop.passed_on()) {
     CO_TRY_VOID(peers_.check_addressee(drop.to()));
     CO_TRY_VOID(co_await deleter_.delete_here(
-        arc, std::move(blocks), drop.remember() ? BlockStore::Tombstone::yes : BlockStore::Tombstone::no, disposal));
-    if (drop.remember()) surveyor_.deletion_missed(arc);
+        id, std::move(blocks), drop.remember() ? BlockStore::Tombstone::yes : BlockStore::Tombstone::no, disposal));
+    if (drop.remember()) surveyor_.deletion_missed(id);
   } else {
     if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
     if (!drop.decided() && !planted(Defect::packed_block_dropped)) {
       CO_TRY(blocks, co_await propose_deletion(client_, std::move(blocks)));
       if (blocks.empty()) co_return Reply();
+    }
+    if (!id.is_default()) {
+      CO_TRY(auto table, co_await tables_.fetch(id));
+      if (!table) co_return await_class(id);
+      CO_TRY_VOID(co_await deleter_.delete_everywhere(std::move(table), std::move(blocks), disposal));
+      co_return Reply();
     }
     const auto outcome = co_await legacy_.drop(arc, blocks);
     CO_TRY_VOID(outcome.table ? co_await deleter_.delete_everywhere(outcome.table, std::move(blocks), disposal)
@@ -282,16 +316,16 @@ awaitable<Result<Reply>> BlockService::drop(wire::DropBlock drop) {
 // ---- Comparing, scrubbing, disks ----
 
 awaitable<Result<Reply>> BlockService::buckets(wire::BucketsRequest request) {
-  const auto arc = request.arc();
-  if (arc >= tables_.arcs() || request.version() == 0)
+  const auto id = table_in(request);
+  if (!id.is_among(tables_.arcs()) || request.version() == 0)
     co_return Error{Errc::bad_message, "the arc does not exist, or has no block placement table"};
   CO_TRY_VOID(peers_.check_addressee(request.to()));
   // A leader with an old roster may still make this node a holder. No node may delete a replica on its word.
   if (state_ == wire::Roster::FORGOTTEN) co_return Error{Errc::unreachable, "this node has left the ring"};
-  CO_TRY(const auto table, co_await tables_.at_least(arc, request.version()));
+  CO_TRY(const auto table, co_await tables_.at_least(id, request.version()));
   if (!table || table->version < request.version() || table->epoch > request.version())
-    co_return Error{Errc::stale, fmt::format("the holders of the blocks of arc {} have changed", arc)};
-  CO_TRY_VOID(co_await tables_.wait_for_earlier_epochs(arc));
+    co_return Error{Errc::stale, fmt::format("the holders of the blocks of arc {} have changed", id)};
+  CO_TRY_VOID(co_await tables_.wait_for_earlier_epochs(id));
   const auto wanted = buckets_in(request.buckets());
   Reply reply;
   auto& answer = *reply.header.mutable_buckets();
@@ -300,7 +334,7 @@ awaitable<Result<Reply>> BlockService::buckets(wire::BucketsRequest request) {
     add_sums(*table, wanted, answer);
     co_return reply;
   }
-  CO_TRY(auto page, co_await store_.list(arc, wanted, request.after()));
+  CO_TRY(auto page, co_await store_.list(id, wanted, request.after()));
   for (auto& block : page.blocks) {
     auto& listed = *answer.add_blocks();
     describe(std::move(block), listed);
@@ -316,7 +350,7 @@ void BlockService::add_sums(const PlacementTable& table, const Buckets& buckets,
     if (!buckets[bucket]) continue;
     std::uint64_t replicas = 0, fragments = 0;
     bool is_irregular = false;
-    for (auto [at, end] = store_.tallies(table.arc, bucket); at != end; ++at) {
+    for (auto [at, end] = store_.tallies(table.id, bucket); at != end; ++at) {
       const auto& [key, tally] = *at;
       (key.shard.is_fragment() ? fragments : replicas) += tally.sum;
       is_irregular = is_irregular || !store_.is_held(key.disk, key.damaged) ||
@@ -334,7 +368,7 @@ awaitable<Result<void>> BlockService::check_parity(BlockName fragment, BlockPart
   // The comparison of buckets reports a block that cannot be read.
   if (!expected || expected->bytes == stored.bytes) co_return Result<void>();
   const auto what =
-      fmt::format("a parity fragment of block {} of arc {} does not match the block", hex(fragment.id), fragment.arc);
+      fmt::format("a parity fragment of block {} of arc {} does not match the block", hex(fragment.id), fragment.table);
   spdlog::error("{}; rebuilding it", what);
   CO_TRY_VOID(co_await deleter_.store_unless_deleted(std::move(fragment), *expected, Priority::repair));
   co_return Error{Errc::corrupt, what};
@@ -349,6 +383,22 @@ awaitable<Result<Reply>> BlockService::scrub(wire::ScrubRequest request) {
   co_return reply;
 }
 
+awaitable<Result<Disks::Veto>> BlockService::veto_for_classes(bool force) {
+  if (count_classes() == 1 && settings_.known().classes().empty()) co_return Disks::Veto();
+  CO_TRY(const auto statuses, co_await client_.walk_with_placement());
+  auto before = ClusterMap::of(statuses);
+  if (before.find(options_.self.node()) == nullptr)
+    co_return Error{Errc::busy, "the ring has not listed this node yet: try again"};
+  const auto stored = StoredBytes::of(before, statuses);
+  before.find(options_.self.node())->tags = store_.disks().tag_spaces();
+  co_return Disks::Veto([this, before, stored, force] {
+    auto after = before;
+    after.find(options_.self.node())->tags = store_.disks().tag_spaces();
+    const auto allowed = check_shrinking(before, after, stored);
+    return force && allowed.code() == Errc::not_permitted ? Result<void>() : allowed;
+  });
+}
+
 awaitable<Result<Reply>> BlockService::change_disk(wire::DiskRequest request) {
   if (!options_.is_upgraded)
     co_return Error{Errc::not_supported, "additional disks need an upgraded ring: run \"chordfs upgrade\" first"};
@@ -356,7 +406,11 @@ awaitable<Result<Reply>> BlockService::change_disk(wire::DiskRequest request) {
   if (request.kind() == wire::DiskRequest::ADD) {
     CO_TRY_VOID(co_await disks.add(request.path()));
   } else if (request.kind() == wire::DiskRequest::DRAIN) {
-    CO_TRY_VOID(co_await disks.drain(request.path()));
+    CO_TRY(auto veto, co_await veto_for_classes(request.force()));
+    CO_TRY_VOID(co_await disks.drain(request.path(), std::move(veto)));
+  } else if (request.kind() == wire::DiskRequest::TAG) {
+    CO_TRY(auto veto, co_await veto_for_classes(request.force()));
+    CO_TRY_VOID(co_await disks.set_tag(request.path(), request.tag(), std::move(veto)));
   } else if (request.kind() == wire::DiskRequest::FORGET) {
     CO_TRY_VOID(co_await disks.forget(request.path(), request.force()));
   } else if (request.kind() == wire::DiskRequest::ADOPT) {

@@ -36,10 +36,10 @@ BlockService::BlockService(RingClient& client, Arcs& arcs, BlockStore& store, co
                .sole_voter = [&arcs](ArcNumber arc) { return sole_voter_of(arcs, arc); }}),
       scrubber_(runtime_, store),
       balancer_(runtime_, store) {
-  store_.on_change([this](ArcNumber arc) {
-    if (arc >= tables_.arcs()) return;
-    surveyor_.store_changed(arc);
-    if (legacy_.custody(arc) == BlockCustody::members) legacy_.changed(arc);
+  store_.on_change([this](TableId id) {
+    if (!id.is_among(tables_.arcs())) return;
+    surveyor_.store_changed(id);
+    if (id.is_default() && legacy_.custody(id.arc()) == BlockCustody::members) legacy_.changed(id.arc());
   });
 }
 
@@ -62,7 +62,7 @@ void BlockService::start_placement() {
 }
 
 awaitable<void> BlockService::stop() {
-  store_.on_change([](ArcNumber) {});
+  store_.on_change([](TableId) {});
   co_await balancer_.stop();
   co_await scrubber_.stop();
   co_await fetcher_.stop();
@@ -80,20 +80,43 @@ void BlockService::settings_changed() {
   balancer_.set_paused(settings.rebalance_paused());
 }
 
-bool BlockService::is_just_deleted(ArcNumber arc, const std::string& block) const {
-  return deleter_.is_just_deleted(arc, block) || legacy_.is_just_deleted(arc, block);
+void BlockService::roster_changed() {
+  fetcher_.set_spares_writers(roster_.lacks_capacity());
+  store_.disks().set_classes(roster_.known().classes());
 }
 
-void BlockService::table_changed(ArcNumber arc, const TablePtr& before) {
-  if (!before || !tables_.known(arc)) legacy_.changed(arc);
-  surveyor_.table_changed(arc, before);
+bool BlockService::is_just_deleted(TableId id, const std::string& block) const {
+  return deleter_.is_just_deleted(id, block) || (id.is_default() && legacy_.is_just_deleted(id.arc(), block));
+}
+
+void BlockService::table_changed(TableId id, const TablePtr& before) {
+  if (id.is_default() && (!before || !tables_.known(id))) legacy_.changed(id.arc());
+  surveyor_.table_changed(id, before);
 }
 
 void BlockService::receive(const wire::PlacementNews& news) {
-  for (int i = 0; i < std::min(news.arcs_size(), news.versions_size()); ++i)
-    if (news.arcs(i) < tables_.arcs()) tables_.heard(news.arcs(i), news.versions(i));
-  for (const auto arc : news.compare())
-    if (arc < tables_.arcs()) surveyor_.survey_soon(arc);
+  for (int i = 0; i < std::min(news.tables_size(), news.versions_size()); ++i)
+    if (const auto id = TableId::from_number(news.tables(i)); id.is_among(tables_.arcs()))
+      tables_.heard(id, news.versions(i));
+  for (const auto number : news.compare())
+    if (const auto id = TableId::from_number(number); id.is_among(tables_.arcs())) surveyor_.survey_soon(id);
+}
+
+TagSpaces BlockService::describe_tags() const {
+  const auto& disks = store_.disks();
+  const auto* listed = find_in_roster(roster_.known(), options_.self.node());
+  auto tags = disks.tag_spaces();
+  for (auto& space : tags) {
+    space.clear_total();
+    space.clear_free();
+    const auto may_return = [&](const BlockDisk* disk) {
+      return disk->tag() == space.tag() && disks.has_just_failed(disk->number(), options_.evict_after);
+    };
+    const auto* before = listed == nullptr ? nullptr : find_tag(listed->tags(), space.tag());
+    if (before != nullptr && std::ranges::any_of(disks.all(), may_return))
+      space.set_weight(std::max(space.weight(), before->weight()));
+  }
+  return tags;
 }
 
 wire::Roster::Node BlockService::describe_self() {
@@ -111,6 +134,7 @@ wire::Roster::Node BlockService::describe_self() {
   self.set_zone(options_.zone);
   self.set_filesystem(store_.records().filesystem());
   self.set_weight(std::max({weight_, disks.capacity(), std::uint64_t{1}}));
+  *self.mutable_tags() = describe_tags();
   self.set_state(state_);
   self.set_replaces(disks.adopted_from());
   self.set_has_failed_disk(
@@ -118,30 +142,52 @@ wire::Roster::Node BlockService::describe_self() {
   return self;
 }
 
+void BlockService::add_store_status(wire::BlockStatus& status) const {
+  store_.add_status(status);
+  for (auto number = static_cast<ClassNumber>(status.usage_size()); count_classes() > 1 && number < count_classes();
+       ++number)
+    status.mutable_usage()->Add(usage_in(status, number));
+  for (int number = 0; number < status.usage_size(); ++number)
+    status.mutable_usage(number)->set_trash_bytes(options_.trash_bytes(static_cast<ClassNumber>(number)));
+}
+
 wire::NodeSpace BlockService::describe_space() const {
   wire::NodeSpace space;
   space.set_total(arcs_.disk_space().total);
   space.set_free(arcs_.disk_space().free);
-  space.set_trash_bytes(options_.trash_bytes());
+  for (ClassNumber number = 0; number < count_classes(); ++number)
+    space.set_trash_bytes(space.trash_bytes() + options_.trash_bytes(number));
   wire::BlockStatus blocks;
-  store_.add_status(blocks);
+  add_store_status(blocks);
   *space.mutable_disks() = std::move(*blocks.mutable_disks());
+  *space.mutable_tags() = std::move(*blocks.mutable_tags());
+  *space.mutable_classes() = std::move(*blocks.mutable_usage());
   return space;
 }
 
 /// A node that is about to hand blocks over needs no other space.
-bool BlockService::is_nearly_full() const {
-  if (!arcs_.disk_space().is_nearly_full()) return false;
-  for (ArcNumber arc = 0; arc < tables_.arcs(); ++arc)
-    if (const auto& table = tables_.known(arc))
-      if (const auto self = peers_.self_in(*table); (store_.buckets(arc) & ~table->held_by(self)).any()) return false;
-  return true;
+bool BlockService::is_nearly_full(ClassNumber number) const {
+  const auto& disks = store_.disks();
+  auto space = arcs_.disk_space();
+  if (const auto tag = class_tag(disks.classes(), number); !tag.empty())
+    space = {.total = disks.capacity(tag), .free = disks.free(tag), .used = disks.capacity(tag) - disks.free(tag)};
+  if (!space.is_nearly_full()) return false;
+  return std::ranges::none_of(store_.tables(), [&](TableId id) {
+    const auto& table = tables_.known(id);
+    return table && covers_disks(disks.classes(), number, id.storage_class()) &&
+           (store_.buckets(id) & ~table->held_by(peers_.self_in(*table))).any();
+  });
 }
 
-bool BlockService::is_ring_nearly_full() {
-  if (!is_nearly_full()) return false;
-  if (!has_said_nearly_full_) roster_.hurry();
-  return !roster_.has_space() && !roster_.lacks_capacity();
+ClassSet BlockService::report_nearly_full() {
+  for (ClassNumber number = 0; number < count_classes(); ++number) said_nearly_full_[number] = is_nearly_full(number);
+  return said_nearly_full_;
+}
+
+bool BlockService::is_ring_nearly_full(ClassNumber number) {
+  if (!is_nearly_full(number)) return false;
+  if (!said_nearly_full_[number]) roster_.hurry();
+  return !roster_.has_space(number) && !roster_.lacks_capacity();
 }
 
 void BlockService::count_nodes_on_disk() {
@@ -157,7 +203,9 @@ void BlockService::add_status(wire::Status& status, const wire::StatusRequest& r
   const bool with_placement = request.placement();
   if (with_placement && roster_.known().number() > request.roster()) *status.mutable_roster() = roster_.known();
   auto& blocks = *status.mutable_blocks();
-  store_.add_status(blocks);
+  add_store_status(blocks);
+  *blocks.mutable_classes() = roster_.known().classes();
+  blocks.set_classes_roster(blocks.classes().empty() ? 0 : roster_.known().number());
   blocks.set_layout(settings_.known().layout());
   blocks.set_decodings(finder_.decodings());
   surveyor_.add_status(blocks, with_placement ? range : ArcRange{0, 0});
@@ -168,8 +216,8 @@ void BlockService::add_status(wire::Status& status, const wire::StatusRequest& r
     blocks.set_roster(roster_.known().number());
   if (with_placement) table_keeper_.add_status(blocks, range);
 
-  std::set<ArcNumber> sent;
-  for (const auto& table : blocks.tables()) sent.insert(table.arc());
+  std::set<TableId> sent;
+  for (const auto& table : blocks.tables()) sent.insert(table_in(table));
   // A leader vouches for the blocks of an arc by its table, or by saying that the members keep them.
   for (auto& row : *status.mutable_arcs())
     if (with_placement && !row.members().empty() && legacy_.custody(row.arc()) != BlockCustody::members &&
@@ -183,11 +231,13 @@ void BlockService::set_leaving(bool is_leaving) {
 }
 
 bool BlockService::has_handed_over() const {
-  for (ArcNumber arc = 0; arc < tables_.arcs(); ++arc) {
-    const auto& table = tables_.known(arc);
-    if (!table && !options_.is_upgraded) continue;
-    if (!table || table->listing(peers_.self_in(*table)).any() || !store_.usage(arc).is_empty()) return false;
-  }
+  for (ClassNumber number = 0; number < count_classes(); ++number)
+    for (ArcNumber arc = 0; arc < tables_.arcs(); ++arc) {
+      const TableId id(arc, number);
+      const auto& table = tables_.known(id);
+      if (!table && !options_.is_upgraded) continue;
+      if (!table || table->listing(peers_.self_in(*table)).any() || !store_.usage(id).is_empty()) return false;
+    }
   return !tables_.has_changes_running();
 }
 

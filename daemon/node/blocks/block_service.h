@@ -27,7 +27,8 @@ class BlockService {
     std::string zone, host;
     Duration evict_after{};
     bool is_upgraded = false;  ///< The ring's level has feature::kPlacement.
-    std::function<std::uint64_t()> trash_bytes;
+    std::function<bool()> may_have_classes;
+    std::function<std::uint64_t(ClassNumber)> trash_bytes;
     BlockPeers::Hooks network;
   };
 
@@ -38,17 +39,17 @@ class BlockService {
   /// The ring's level has reached feature::kPlacement.
   void upgrade();
   void settings_changed();
-  void roster_changed() { fetcher_.set_spares_writers(roster_.lacks_capacity()); }
+  void roster_changed();
 
   /// These are for the node's heartbeats.
   wire::Roster::Node describe_self();
   wire::NodeSpace describe_space() const;
-  bool report_nearly_full() { return has_said_nearly_full_ = is_nearly_full(); }
+  ClassSet report_nearly_full();
 
   LegacyBlocks& legacy() { return legacy_; }
   bool is_upgraded() const { return options_.is_upgraded; }
   const TableCache& tables() const { return tables_; }
-  bool is_just_deleted(ArcNumber arc, const std::string& block) const;
+  bool is_just_deleted(TableId id, const std::string& block) const;
 
   // ---- Requests (block_requests.cc) ----
 
@@ -65,8 +66,9 @@ class BlockService {
   /// `status` must have its arcs.
   void add_status(wire::Status& status, const wire::StatusRequest& request, ArcRange range) const;
 
-  /// Returns true if this node is nearly full, and so is much of the ring, although no node or disk is missing.
-  bool is_ring_nearly_full();
+  /// Returns true if the disks of the class are nearly full, here and in much of the ring, although no node or disk is
+  /// missing.
+  bool is_ring_nearly_full(ClassNumber number);
 
   /// While the node leaves, the planners move its buckets to others.
   void set_leaving(bool is_leaving);
@@ -76,12 +78,19 @@ class BlockService {
   awaitable<void> say_farewell();
 
  private:
-  bool is_nearly_full() const;
+  ClassNumber count_classes() const { return std::max(store_.count_classes(), classes_needed_); }
+  bool is_nearly_full(ClassNumber number) const;
+  TagSpaces describe_tags() const;
+  void add_store_status(wire::BlockStatus& status) const;
   void count_nodes_on_disk();
   void start_placement();
-  void table_changed(ArcNumber arc, const TablePtr& before);
+  void table_changed(TableId id, const TablePtr& before);
 
-  Result<void> check(ArcNumber arc, std::string_view block) const;
+  Result<void> check(TableId id, std::string_view block) const;
+  Error await_class(TableId id);
+  Result<void> check_disks(const PlacementTable& table);
+  /// Returns what refuses a change of this node's disks that leaves a class too few nodes or too little space.
+  awaitable<Result<Disks::Veto>> veto_for_classes(bool force);
   awaitable<Result<Reply>> put_shard(wire::PutBlock put, Bytes contents);
   awaitable<Result<Reply>> put_for_client(wire::PutBlock put, Bytes contents);
   awaitable<Result<Reply>> put_with(TablePtr table, wire::PutBlock put, Bytes contents);
@@ -93,8 +102,8 @@ class BlockService {
   awaitable<Result<BlockPart>> rebuild(BlockName fragment, std::uint64_t version, Priority priority);
   awaitable<Result<void>> check_parity(BlockName fragment, BlockPart stored);
   void add_sums(const PlacementTable& table, const Buckets& buckets, wire::BucketsReply& reply) const;
-  /// Adds the arc's table to a reply, or to an error that ends the client's attempt, unless the client has `version`.
-  Result<Reply> with_table(Result<Reply> reply, ArcNumber arc, std::uint64_t version, bool is_direct) const;
+  /// Adds the table to a reply, or to an error that ends the client's attempt, unless the client has `version`.
+  Result<Reply> with_table(Result<Reply> reply, TableId id, std::uint64_t version, bool is_direct) const;
 
   Runtime& runtime_;
   RingClient& client_;
@@ -104,7 +113,9 @@ class BlockService {
   Options options_;
   wire::Roster::State state_ = wire::Roster::IN;
   std::uint64_t weight_ = 0;
-  bool is_started_ = false, has_said_nearly_full_ = false;
+  bool is_started_ = false;
+  ClassSet said_nearly_full_;
+  ClassNumber classes_needed_ = 1;
   TableCache tables_;
   LegacyBlocks legacy_{arcs_, tables_, options_.is_upgraded};
   BlockPeers peers_;

@@ -70,8 +70,8 @@ void BlockWriter::add_status(wire::BlockStatus& status) const {
   for (const auto& [block, running] : running_) {
     if (!running->outcome || runtime_.now() < running->attempt->began + kStragglerWait) continue;
     const auto& table = *running->attempt->table;
-    const auto row = std::ranges::find(*status.mutable_arcs(), table.arc, &wire::BlockStatus::Arc::arc);
-    if (row == status.mutable_arcs()->end()) continue;
+    const auto row = std::ranges::find(*status.mutable_surveys(), table.id.number(), &wire::BlockStatus::Survey::table);
+    if (row == status.mutable_surveys()->end()) continue;
     auto lacking = running->missed;
     for (const auto& [holder, state] : running->attempt->states)
       if (state != State::stored) lacking.insert(holder);
@@ -145,7 +145,7 @@ bool BlockWriter::is_quorum(const Put& put, const std::function<bool(NodeIndex, 
     return count >= (planted(Defect::coded_put_acknowledged_at_k) ? put.layout.data : put.layout.write_quorum());
   if (put.states.size() != 2 || count != 1) return count >= write_quorum(put.states.size());
   // One of two holders is enough only if the arc's records depend on that node alone as well.
-  const auto voter = put.states.find(put.table->index_of(hooks_.sole_voter(put.table->arc)));
+  const auto voter = put.states.find(put.table->index_of(hooks_.sole_voter(put.table->id.arc())));
   return voter != put.states.end() && counts(voter->first, voter->second);
 }
 

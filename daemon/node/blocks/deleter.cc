@@ -26,7 +26,7 @@ awaitable<std::set<NodeIndex>> Deleter::tell(TablePtr table, Orders orders, bool
       co_await at_once(runtime_, nodes.size(), kNodesToldAtOnce, [&](std::size_t i) -> awaitable<Result<void>> {
         Request request;
         auto& drop = *request.header.mutable_drop_block();
-        drop.set_arc(table->arc);
+        drop.set_table(table->id.number());
         drop.set_passed_on(true);
         drop.set_remember(remember);
         drop.set_quarantine(disposal == Disposal::quarantine);
@@ -38,20 +38,20 @@ awaitable<std::set<NodeIndex>> Deleter::tell(TablePtr table, Orders orders, bool
   co_return failed;
 }
 
-void Deleter::note_deleted(ArcNumber arc, const std::string& block, Disposal disposal) {
-  recent_.add(arc, block, runtime_.now());
-  if (disposal == Disposal::quarantine) collected_.add(arc, block, runtime_.now());
+void Deleter::note_deleted(TableId table, const std::string& block, Disposal disposal) {
+  recent_.add(table, block, runtime_.now());
+  if (disposal == Disposal::quarantine) collected_.add(table, block, runtime_.now());
 }
 
-Disposal Deleter::disposal_of(ArcNumber arc, const std::string& block) const {
-  return collected_.has(arc, block, runtime_.now()) ? Disposal::quarantine : Disposal::erase;
+Disposal Deleter::disposal_of(TableId table, const std::string& block) const {
+  return collected_.has(table, block, runtime_.now()) ? Disposal::quarantine : Disposal::erase;
 }
 
 awaitable<Result<void>> Deleter::delete_everywhere(TablePtr table, std::vector<std::string> blocks, Disposal disposal) {
   Orders orders;
   bool remember = false;
   for (const auto& block : blocks) {
-    note_deleted(table->arc, block, disposal);
+    note_deleted(table->id, block, disposal);
     const auto& row = table->row_of(block);
     for (const auto node : row.listed()) orders[node].push_back(block);
     remember = remember || !row.hints().empty();
@@ -67,11 +67,11 @@ awaitable<Result<void>> Deleter::delete_everywhere(TablePtr table, std::vector<s
   co_return Result<void>();
 }
 
-awaitable<Result<void>> Deleter::delete_here(ArcNumber arc, std::vector<std::string> blocks,
+awaitable<Result<void>> Deleter::delete_here(TableId table, std::vector<std::string> blocks,
                                              BlockStore::Tombstone tombstone, Disposal disposal) {
-  for (const auto& block : blocks) note_deleted(arc, block, disposal);
+  for (const auto& block : blocks) note_deleted(table, block, disposal);
   if (planted(Defect::drop_without_tombstone)) tombstone = BlockStore::Tombstone::no;
-  return store_.erase(arc, std::move(blocks), tombstone, disposal);
+  return store_.erase(table, std::move(blocks), tombstone, disposal);
 }
 
 awaitable<Result<bool>> Deleter::sift(TablePtr table, std::vector<BlockShards>& blocks) {
@@ -79,23 +79,22 @@ awaitable<Result<bool>> Deleter::sift(TablePtr table, std::vector<BlockShards>& 
   std::vector<std::string> absent;
   for (const auto& block : blocks)
     if (!block.is_held_by(self)) absent.push_back(block.id);
-  CO_TRY(const auto remembered, co_await store_.with_tombstones(table->arc, std::move(absent)));
+  CO_TRY(const auto remembered, co_await store_.with_tombstones(table->id, std::move(absent)));
   std::set deleted(remembered.begin(), remembered.end());
   for (const auto& block : blocks)
-    if (is_just_deleted(table->arc, block.id)) deleted.insert(block.id);
+    if (is_just_deleted(table->id, block.id)) deleted.insert(block.id);
   if (deleted.empty()) co_return true;
   // `chordfs recover` may have taken back the change that deleted a block. A node that was away then has its last
   // replica.
   const auto named = co_await restore_named({deleted.begin(), deleted.end()});
   REACHED_IF(named && !named->empty(), "file names a block that has a tombstone");
-  CO_TRY(const auto kept, co_await store_.quarantined_shards(table->arc, {deleted.begin(), deleted.end()}));
-  for (const auto& shard : kept) collected_.add(shard.arc, shard.id, runtime_.now());
+  CO_TRY(const auto kept, co_await store_.quarantined_shards(table->id, {deleted.begin(), deleted.end()}));
+  for (const auto& shard : kept) collected_.add(shard.table, shard.id, runtime_.now());
   std::map<Disposal, Orders> orders;
   std::erase_if(blocks, [&](const BlockShards& block) {
     if (!deleted.contains(block.id) || (named && named->contains(block.id))) return false;
     if (named)
-      for (const auto& stored : block.shards)
-        orders[disposal_of(table->arc, block.id)][stored.node].push_back(block.id);
+      for (const auto& stored : block.shards) orders[disposal_of(table->id, block.id)][stored.node].push_back(block.id);
     return true;
   });
   REACHED_IF(!orders.empty(), "tombstone deletes a replica");
@@ -107,22 +106,22 @@ awaitable<Result<bool>> Deleter::sift(TablePtr table, std::vector<BlockShards>& 
 
 awaitable<Result<std::set<std::string>>> Deleter::restore_named(std::vector<std::string> blocks) {
   CO_TRY(auto named, co_await named_among(client_, std::move(blocks)));
-  std::map<ArcNumber, std::vector<std::string>> by_arc;
+  std::map<TableId, std::vector<std::string>> by_table;
   for (const auto& block : named) {
-    const auto arc = client_.arc_of_block(block);
-    recent_.erase(arc, block);
-    collected_.erase(arc, block);
-    by_arc[arc].push_back(block);
+    const auto table = client_.table_of_block(block);
+    recent_.erase(table, block);
+    collected_.erase(table, block);
+    by_table[table].push_back(block);
   }
-  for (auto& [arc, some] : by_arc) CO_TRY_VOID(co_await store_.restore(arc, std::move(some)));
+  for (auto& [table, some] : by_table) CO_TRY_VOID(co_await store_.restore(table, std::move(some)));
   co_return named;
 }
 
-awaitable<Result<bool>> Deleter::is_deleted(ArcNumber arc, std::string block) {
-  if (!is_just_deleted(arc, block)) {
-    const auto remembered = co_await store_.with_tombstones(arc, std::vector(1, block));
+awaitable<Result<bool>> Deleter::is_deleted(TableId table, std::string block) {
+  if (!is_just_deleted(table, block)) {
+    const auto remembered = co_await store_.with_tombstones(table, std::vector(1, block));
     if (!remembered || remembered->empty()) co_return false;
-  } else if (disposal_of(arc, block) == Disposal::erase) {
+  } else if (disposal_of(table, block) == Disposal::erase) {
     co_return true;
   }
   // Another node may have it in its quarantine.
@@ -132,8 +131,8 @@ awaitable<Result<bool>> Deleter::is_deleted(ArcNumber arc, std::string block) {
   co_return is_unnamed;
 }
 
-awaitable<Result<void>> Deleter::look_in_quarantine(ArcNumber arc, std::string block) {
-  CO_TRY(const auto shards, co_await store_.quarantined_shards(arc, std::vector(1, block)));
+awaitable<Result<void>> Deleter::look_in_quarantine(TableId table, std::string block) {
+  CO_TRY(const auto shards, co_await store_.quarantined_shards(table, std::vector(1, block)));
   if (shards.empty()) co_return Result<void>();
   const auto named = co_await restore_named(std::vector(1, block));
   co_return named ? Result<void>() : Error{Errc::busy, named.error().context};
@@ -160,12 +159,12 @@ awaitable<Result<wire::ScrubReply>> Deleter::review_quarantine(std::string after
 }
 
 awaitable<Result<void>> Deleter::store_unless_deleted(BlockName name, BlockPart shard, Priority priority) {
-  if (!is_just_deleted(name.arc, name.id)) {
+  if (!is_just_deleted(name.table, name.id)) {
     CO_TRY_VOID(co_await store_.put(name, std::move(shard), priority));
-    if (!is_just_deleted(name.arc, name.id)) co_return Result<void>();
+    if (!is_just_deleted(name.table, name.id)) co_return Result<void>();
     REACHED("block is deleted while it is stored");
-    CO_TRY_VOID(co_await store_.erase(name.arc, std::vector(1, name.id), BlockStore::Tombstone::no,
-                                      disposal_of(name.arc, name.id)));
+    CO_TRY_VOID(co_await store_.erase(name.table, std::vector(1, name.id), BlockStore::Tombstone::no,
+                                      disposal_of(name.table, name.id)));
   }
   co_return Error{Errc::stale, fmt::format("block {} was deleted", hex(name.id))};
 }

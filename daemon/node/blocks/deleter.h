@@ -22,19 +22,19 @@ class Deleter {
       : runtime_(client.runtime()), client_(client), store_(store), peers_(peers) {}
 
   awaitable<Result<void>> delete_everywhere(TablePtr table, std::vector<std::string> blocks, Disposal disposal);
-  awaitable<Result<void>> delete_here(ArcNumber arc, std::vector<std::string> blocks, BlockStore::Tombstone tombstone,
+  awaitable<Result<void>> delete_here(TableId table, std::vector<std::string> blocks, BlockStore::Tombstone tombstone,
                                       Disposal disposal);
   /// Removes those from `blocks` that this node knows to be deleted, and tells the nodes that still have them.
   /// A block that a file names stays, and loses its tombstone. Returns false if that could not be found out.
   awaitable<Result<bool>> sift(TablePtr table, std::vector<BlockShards>& blocks);
 
   /// Returns true if the block was deleted a short while ago.
-  bool is_just_deleted(ArcNumber arc, const std::string& block) const {
-    return recent_.has(arc, block, runtime_.now());
+  bool is_just_deleted(TableId table, const std::string& block) const {
+    return recent_.has(table, block, runtime_.now());
   }
   /// A read calls these two. Both restore a block that a file names.
-  awaitable<Result<bool>> is_deleted(ArcNumber arc, std::string block);
-  awaitable<Result<void>> look_in_quarantine(ArcNumber arc, std::string block);
+  awaitable<Result<bool>> is_deleted(TableId table, std::string block);
+  awaitable<Result<void>> look_in_quarantine(TableId table, std::string block);
   /// Does the same for a page of the quarantine. `chordfs verify` calls it until the end. The reply's `blocks`
   /// counts those that were skipped after an error.
   awaitable<Result<wire::ScrubReply>> review_quarantine(std::string after);
@@ -46,8 +46,8 @@ class Deleter {
 
   /// Returns the nodes that have not confirmed.
   awaitable<std::set<NodeIndex>> tell(TablePtr table, Orders orders, bool remember, Disposal disposal);
-  void note_deleted(ArcNumber arc, const std::string& block, Disposal disposal);
-  Disposal disposal_of(ArcNumber arc, const std::string& block) const;
+  void note_deleted(TableId table, const std::string& block, Disposal disposal);
+  Disposal disposal_of(TableId table, const std::string& block) const;
   /// Returns those of the blocks that a file names.
   awaitable<Result<std::set<std::string>>> restore_named(std::vector<std::string> blocks);
 

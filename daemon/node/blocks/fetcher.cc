@@ -1,5 +1,7 @@
 #include "daemon/node/blocks/fetcher.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "proto/base/at_once.h"
@@ -72,8 +74,8 @@ awaitable<void> Fetcher::run(Lane lane) {
 }
 
 awaitable<Result<void>> Fetcher::fetch_all(const Surveyor::Work& work, bool& made_progress) {
-  auto& full_until = full_until_.at(std::to_underlying(work.need));
-  const auto table = tables_.known(work.arc);
+  auto& full_until = full_until_.at(work.table.storage_class()).at(std::to_underlying(work.need));
+  const auto table = tables_.known(work.table);
   if (!table || runtime_.now() < full_until) co_return Result<void>();
   const auto self = peers_.self_in(*table);
   auto comparison = peers_.compare(table, work.buckets & table->listing(self));
@@ -93,7 +95,7 @@ awaitable<Result<void>> Fetcher::fetch_all(const Surveyor::Work& work, bool& mad
     // A conversion keeps several other disks busy.
     const auto width = (work.need == Need::convert ? 1 : kTransfersPerDisk) * store_.disks().all().size();
     CO_TRY_VOID(co_await at_once(runtime_, jobs.size(), width, [&](std::size_t i) -> awaitable<Result<void>> {
-      const auto& newest = tables_.known(work.arc);
+      const auto& newest = tables_.known(work.table);
       if (!newest || newest->epoch != table->epoch || (is_paused_ && can_wait(work.need)))
         co_return Error{Errc::stale, "the block placement changed during the transfer"};
       auto fetched = co_await transfer(table, *jobs[i].first, jobs[i].second);
@@ -118,12 +120,15 @@ awaitable<Result<void>> Fetcher::check_failed_disk(BlockName name) {
                   "has passed or you run chordfs disk forget"};
 }
 
-Result<void> Fetcher::check_disks(Need need) const {
+Result<void> Fetcher::check_disks(TableId table, Need need) const {
   const auto& disks = store_.disks();
   if (disks.is_indexing())
     return {Errc::busy, "the node is still indexing an adopted disk, which may have these blocks"};
+  TRY_VOID(disks.check_known(table));
+  const auto tag = disks.tag_of(table);
+  if (!disks.has_disk_for(tag)) return {Errc::disk_full, fmt::format("it has no working {} disk", tag)};
   if (!spares_writers_ || need == Need::drain) return {};
-  if (disks.free() >= disks.capacity() / kWritersShareOneIn / (need == Need::urgent ? 2 : 1) + kBlockBytesMax)
+  if (disks.free(tag) >= disks.capacity(tag) / kWritersShareOneIn / (need == Need::urgent ? 2 : 1) + kBlockBytesMax)
     return {};
   REACHED("repair leaves the last space to writers");
   return {Errc::disk_full,
@@ -142,29 +147,29 @@ std::invoke_result_t<Attempt> Fetcher::patiently(Attempt attempt) {
 
 awaitable<Result<void>> Fetcher::transfer(TablePtr table, const BlockShards& block, ShardTransfer what) {
   const bool converts = what.kind == ShardTransfer::Kind::convert;
-  if (!converts) CO_TRY_VOID(check_disks(what.need));
+  if (!converts) CO_TRY_VOID(check_disks(table->id, what.need));
   if (!converts && what.need != Need::urgent && std::ranges::count(block.shards, what.by, &StoredShard::node) > 0)
-    CO_TRY_VOID(co_await check_failed_disk({table->arc, block.id, what.shard}));
+    CO_TRY_VOID(co_await check_failed_disk({table->id, block.id, what.shard}));
   if (samples_.empty() || runtime_.now() > last_fetched_ + kStalledAfter) {
     samples_.assign(1, {runtime_.now(), bytes_fetched_});
     last_fetched_ = runtime_.now();
   }
   CO_TRY_VOID(co_await (converts ? convert(table, block, what) : fetch(table, block, what)));
-  surveyor_.fetched(table->arc, what.need, what.bytes);
+  surveyor_.fetched(table->id, what.need, what.bytes);
   count(what.bytes);
   co_return Result<void>();
 }
 
 awaitable<Result<void>> Fetcher::fetch(TablePtr table, const BlockShards& block, ShardTransfer what) {
   CO_TRY(const auto shard, co_await patiently([&] { return read_from_any(table, block, what); }));
-  const BlockName name{table->arc, block.id, what.shard};
+  const BlockName name{table->id, block.id, what.shard};
   const auto stored = co_await patiently([&] { return deleter_.store_unless_deleted(name, shard, priority_of(what)); });
   co_return stored.code() == Errc::disk_full ? Error{Errc::disk_full, "its disks are full"} : stored;
 }
 
 /// A node that has another fragment rebuilds a lost one, so only one fragment enters the node under repair.
 awaitable<Result<BlockPart>> Fetcher::read_from_any(TablePtr table, const BlockShards& block, ShardTransfer what) {
-  auto get = whole_block(table->arc, block.id, priority_of(what));
+  auto get = whole_block(table->id, block.id, priority_of(what));
   get.set_shard(what.shard.number());
   get.set_here(what.kind == ShardTransfer::Kind::copy);
   std::vector<NodeIndex> sources;

@@ -47,7 +47,7 @@ class Fetcher {
   template <class Attempt>
   std::invoke_result_t<Attempt> patiently(Attempt attempt);
   awaitable<Result<void>> check_failed_disk(BlockName name);
-  Result<void> check_disks(Need need) const;
+  Result<void> check_disks(TableId table, Need need) const;
   void count(std::uint64_t bytes);
 
   Runtime& runtime_;
@@ -60,7 +60,7 @@ class Fetcher {
   const Duration evict_after_;
   bool is_paused_ = false, spares_writers_ = false;
   AdaptiveTimeout timeout_{2s, 32s};  ///< This adapts to sources that pace their reads.
-  std::array<Time, kNeeds> full_until_{};
+  std::array<std::array<Time, kNeeds>, kClassesMax> full_until_{};
   std::uint64_t bytes_fetched_ = 0;
   std::deque<Sample> samples_;
   Time last_fetched_{};

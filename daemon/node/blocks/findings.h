@@ -25,7 +25,7 @@ struct Findings {
   std::map<std::string, Buckets> owed;  ///< These holders may lack blocks that have too few shards.
   std::set<NodeIndex> behind;           ///< These nodes have transfers to make.
   std::array<Buckets, kNeeds> to_fetch;
-  std::vector<Buckets> margins;  ///< These two are as in wire::BlockStatus::Arc.
+  std::vector<Buckets> margins;  ///< These two are as in wire::BlockStatus::Survey.
   std::vector<std::string> silent;
   std::uint64_t repair_bytes = 0, move_bytes = 0, convert_bytes = 0, lost = 0, listed = 0;
   bool lacks_fragments = false, is_at_risk = false;  ///< These are about coded blocks, whichever node lacks them.

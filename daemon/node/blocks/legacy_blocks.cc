@@ -17,14 +17,14 @@ awaitable<LegacyBlocks::Outcome<T>> LegacyBlocks::unless_table_appeared(ArcNumbe
 }
 
 awaitable<LegacyBlocks::Outcome<void>> LegacyBlocks::put(wire::PutBlock put, Bytes contents) {
-  auto stored = co_await arcs_.put_block(put.arc(), put.block(), std::move(contents), put.crc());
-  co_return co_await unless_table_appeared(put.arc(), std::move(stored));
+  auto stored = co_await arcs_.put_block(put.table(), put.block(), std::move(contents), put.crc());
+  co_return co_await unless_table_appeared(put.table(), std::move(stored));
 }
 
 awaitable<LegacyBlocks::Outcome<BlockPart>> LegacyBlocks::get(wire::GetBlock get) {
-  auto part = co_await arcs_.copies().get(get.arc(), get.block(), get.offset(), get.length(), Copies::Look::anywhere);
+  auto part = co_await arcs_.copies().get(get.table(), get.block(), get.offset(), get.length(), Copies::Look::anywhere);
   if (part) co_return Outcome<BlockPart>{std::move(part)};
-  co_return co_await unless_table_appeared(get.arc(), std::move(part));
+  co_return co_await unless_table_appeared(get.table(), std::move(part));
 }
 
 awaitable<LegacyBlocks::Outcome<void>> LegacyBlocks::drop(ArcNumber arc, std::vector<std::string> blocks) {

@@ -58,16 +58,16 @@ awaitable<void> Surveyor::stop() {
 
 // ---- When ----
 
-void Surveyor::schedule(ArcNumber arc, Duration after) {
-  auto& due = arcs_[arc].due;
+void Surveyor::schedule(TableId id, Duration after) {
+  auto& due = states_[id].due;
   due = std::min(due, runtime_.now() + after);
   if (due >= next_due_) return;
   next_due_ = due;
   wake_.notify_all();
 }
 
-void Surveyor::table_changed(ArcNumber arc, const TablePtr& before) {
-  const auto& table = tables_.known(arc);
+void Surveyor::table_changed(TableId id, const TablePtr& before) {
+  const auto& table = tables_.known(id);
   if (!table) return;
   const auto listed = table->listing(peers_.self_in(*table));
   // A bucket may need settling under the same epoch, when a node that was listed for it is forgotten.
@@ -76,33 +76,33 @@ void Surveyor::table_changed(ArcNumber arc, const TablePtr& before) {
                        (listed & awaiting_settling(*table) & ~awaiting_settling(*before)).any();
   REACHED_IF(is_news && before && before->epoch == table->epoch && listed == before->listing(peers_.self_in(*before)),
              "bucket needs settling under the same epoch");
-  if (!is_news && arcs_[arc].release_delay == 0s) return;
-  arcs_[arc].pause = {};
-  survey_soon(arc);
+  if (!is_news && states_[id].release_delay == 0s) return;
+  states_[id].pause = {};
+  survey_soon(id);
 }
 
-void Surveyor::store_changed(ArcNumber arc) {
-  auto& state = arcs_[arc];
+void Surveyor::store_changed(TableId id) {
+  auto& state = states_[id];
   state.epoch = 0;
   state.pause = {};
   ++state.doubts;
-  survey_soon(arc);
+  survey_soon(id);
 }
 
 void Surveyor::missed(const PlacementTable& table, NodeIndex holder, Bucket bucket) {
   const auto& node = table.nodes[holder].peer().node();
-  auto& state = arcs_[table.arc];
+  auto& state = states_[table.id];
   state.missed[node].set(bucket);
   if (peers_.is_suspect(table, holder)) {
-    awaited_[node].insert(table.arc);
+    awaited_[node].insert(table.id);
     wake_.notify_all();
   } else {
-    schedule(table.arc, std::max(state.pause, kSurveyRetryFirst / 2));
+    schedule(table.id, std::max(state.pause, kSurveyRetryFirst / 2));
   }
 }
 
-void Surveyor::deletion_missed(ArcNumber arc) {
-  schedule(arc, std::max(arcs_[arc].pause, kSurveyRetryFirst));
+void Surveyor::deletion_missed(TableId id) {
+  schedule(id, std::max(states_[id].pause, kSurveyRetryFirst));
 }
 
 void Surveyor::look_for_returns() {
@@ -113,7 +113,7 @@ void Surveyor::look_for_returns() {
       ++at;
       continue;
     }
-    for (const auto arc : at->second) survey_soon(arc);
+    for (const auto id : at->second) survey_soon(id);
     at = awaited_.erase(at);
   }
 }
@@ -123,12 +123,12 @@ awaitable<void> Surveyor::run() {
     look_for_returns();
     if (const auto now = runtime_.now(); next_due_ <= now) {
       next_due_ = Time::max();
-      for (auto& [arc, state] : arcs_) {
+      for (auto& [id, state] : states_) {
         if (state.is_running) continue;
         if (state.due > now)
           next_due_ = std::min(next_due_, state.due);
         else
-          tasks_.spawn("survey an arc", survey_and_reschedule(arc));
+          tasks_.spawn("survey an arc", survey_and_reschedule(id));
       }
     }
     const auto wait = next_due_ == Time::max() ? kSurveyEvery : next_due_ - runtime_.now();
@@ -136,32 +136,32 @@ awaitable<void> Surveyor::run() {
   }
 }
 
-awaitable<void> Surveyor::survey_and_reschedule(ArcNumber arc) {
-  auto& state = arcs_[arc];
+awaitable<void> Surveyor::survey_and_reschedule(TableId id) {
+  auto& state = states_[id];
   state.is_running = true;
   const auto place = co_await places_.acquire();
-  if (tables_.known(arc) && client_.is_overloaded())
-    co_await runtime_.sleep(runtime_.jitter(kOverloadedPausePerNode * std::ssize(tables_.known(arc)->nodes)));
+  if (tables_.known(id) && client_.is_overloaded())
+    co_await runtime_.sleep(runtime_.jitter(kOverloadedPausePerNode * std::ssize(tables_.known(id)->nodes)));
   state.due = Time::max();
   state.release_delay = {};
-  const auto table = tables_.known(arc);
+  const auto table = tables_.known(id);
   const auto again = table ? co_await survey(table, state) : Result<bool>(false);
-  if (!again) spdlog::debug("arc {}: cannot compare its blocks with the other holders: {}", arc, again.error().text());
+  if (!again) spdlog::debug("arc {}: cannot compare its blocks with the other holders: {}", id, again.error().text());
   state.is_running = false;
   state.has_more_to_do = again.value_or(true);
   if (!state.has_more_to_do) {
     state.pause = {};
     state.notify_at = {};
-    schedule(arc, runtime_.jitter(kSurveyEvery));
+    schedule(id, runtime_.jitter(kSurveyEvery));
     co_return;
   }
   auto by_size = kPausePerListedBlock * static_cast<std::int64_t>(state.findings.listed);
   if (again && waits_for_copies(state.findings))
     by_size +=
-        kPausePerWaitingArc * std::ranges::count_if(arcs_ | std::views::values, waits_for_copies, &State::findings);
+        kPausePerWaitingArc * std::ranges::count_if(states_ | std::views::values, waits_for_copies, &State::findings);
   state.pause =
       std::max(std::clamp(2 * state.pause, kSurveyRetryFirst, kSurveyRetryMax), std::min(by_size, kSurveyEvery));
-  schedule(arc, runtime_.jitter(state.pause) + state.release_delay);
+  schedule(id, runtime_.jitter(state.pause) + state.release_delay);
 }
 
 // ---- One survey ----
@@ -190,7 +190,7 @@ awaitable<Result<bool>> Surveyor::survey(TablePtr table, State& state) {
     if (const auto missed = state.checking.find(identity); missed != state.checking.end())
       findings.owed[identity] |= missed->second;
     if (peers_.is_suspect(*table, node))
-      awaited_[identity].insert(table->arc);
+      awaited_[identity].insert(table->id);
     else
       again = true;
   }
@@ -204,14 +204,14 @@ awaitable<Result<bool>> Surveyor::survey(TablePtr table, State& state) {
   found_work_.notify_all();
   const bool awaits_table = report(*table, state.findings);
   REACHED_IF(awaits_table && is_repeated, "placement report is repeated");
-  if (awaits_table && !again && table == tables_.known(table->arc)) state.release_delay = release_delay(*table);
+  if (awaits_table && !again && table == tables_.known(table->id)) state.release_delay = release_delay(*table);
   co_return awaits_table || again;
 }
 
 awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& comparison) {
   const auto self = peers_.self_in(*table);
   if (const auto begun = co_await comparison.begin(); !begun) {
-    if (begun.code() == Errc::stale) std::ignore = co_await tables_.fetch(table->arc);
+    if (begun.code() == Errc::stale) std::ignore = co_await tables_.fetch(table->id);
     co_return begun.error();
   }
   if (std::ranges::count(comparison.silent(), self) > 0)
@@ -226,7 +226,7 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
     const auto add_surplus = [&](const BlockShards& block, auto may_go) {
       for (const auto& stored : block.shards)
         if (stored.node == self && may_go(*table, comparison, block, stored))
-          surplus.push_back({table->arc, block.id, stored.shard});
+          surplus.push_back({table->id, block.id, stored.shard});
     };
     for (const auto& block : co_await take_unfinished(table, comparison, blocks, findings)) {
       if (!comparison.have_all_answered(block.bucket)) findings.add_unclear(block.bucket);
@@ -236,7 +236,7 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
     for (const auto& block : blocks) {
       findings.add(*table, self, comparison, block);
       if (table->is_leaving(self) && comparison.is_lost(block)) {
-        CO_TRY(const bool has_remains, co_await keeps_remains(table->arc, self, block));
+        CO_TRY(const bool has_remains, co_await keeps_remains(table->id, self, block));
         if (has_remains) continue;
       }
       add_surplus(block, may_release);
@@ -248,7 +248,7 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
     }
     CO_TRY_VOID(co_await release(table, std::move(surplus)));
   }
-  findings.finish(*table, self, comparison, store_.buckets(table->arc));
+  findings.finish(*table, self, comparison, store_.buckets(table->id));
   co_return findings;
 }
 
@@ -269,7 +269,7 @@ awaitable<std::vector<BlockShards>> Surveyor::take_unfinished(TablePtr table, co
     if (named && !named->contains(block.id)) {
       unnamed.push_back(std::move(block));
     } else if (named &&
-               (is_any_lost || !co_await finder_.find(table, whole_block(table->arc, block.id, Priority::user)))) {
+               (is_any_lost || !co_await finder_.find(table, whole_block(table->id, block.id, Priority::user)))) {
       is_any_lost = true;
       blocks.push_back(std::move(block));
     } else {
@@ -284,12 +284,12 @@ awaitable<std::vector<BlockShards>> Surveyor::take_unfinished(TablePtr table, co
   co_return unnamed;
 }
 
-awaitable<Result<bool>> Surveyor::keeps_remains(ArcNumber arc, NodeIndex self, BlockShards block) {
+awaitable<Result<bool>> Surveyor::keeps_remains(TableId id, NodeIndex self, BlockShards block) {
   for (const auto& stored : block.shards) {
     if (stored.node != self || stored.is_sound) continue;
-    CO_TRY(const bool is_readable, co_await store_.may_be_partly_readable({arc, block.id, stored.shard}));
+    CO_TRY(const bool is_readable, co_await store_.may_be_partly_readable({id, block.id, stored.shard}));
     if (!is_readable) continue;
-    if (!std::exchange(arcs_[arc].has_told_of_remains, true))
+    if (!std::exchange(states_[id].has_told_of_remains, true))
       spdlog::warn(
           "this node cannot leave yet: it holds the last readable data of the damaged block {}. Save the files that "
           "\"chordfs verify\" lists, then remove them, also from the trash and from snapshots",
@@ -302,11 +302,11 @@ awaitable<Result<bool>> Surveyor::keeps_remains(ArcNumber arc, NodeIndex self, B
 awaitable<Result<void>> Surveyor::release(TablePtr table, std::vector<BlockName> shards) {
   if (shards.empty()) co_return Result<void>();
   // Under a later epoch this node may be the holder on whose replicas the others rely.
-  const auto& newest = tables_.known(table->arc);
+  const auto& newest = tables_.known(table->id);
   if ((!newest || newest->epoch != table->epoch) && !planted(Defect::deleted_on_old_epoch))
     co_return Error{Errc::stale, "the holders of the blocks have changed"};
   REACHED("node releases surplus shards");
-  co_return co_await tables_.under_epoch(table->arc, store_.erase_shards(std::move(shards)));
+  co_return co_await tables_.under_epoch(table->id, store_.erase_shards(std::move(shards)));
 }
 
 void Surveyor::notify(const PlacementTable& table, State& state) {
@@ -314,20 +314,20 @@ void Surveyor::notify(const PlacementTable& table, State& state) {
   // Without this pause, two full nodes that lack each other's blocks would keep each other surveying.
   state.notify_at = runtime_.now() + std::max(state.pause, kSurveyRetryFirst) / 2;
   wire::PlacementNews news;
-  news.add_compare(table.arc);
+  news.add_compare(table.id.number());
   for (const auto node : state.findings.behind) peers_.post(table.nodes[node].peer(), news);
 }
 
 bool Surveyor::report(const PlacementTable& table, const Findings& findings) {
   const auto self = peers_.self_in(table);
-  const auto stored = store_.buckets(table.arc), listed = table.listing(self);
+  const auto stored = store_.buckets(table.id), listed = table.listing(self);
   const auto former = listed & ~table.held_by(self);
   wire::PlacementReport report;
   report.set_released(bitmap_of(former & ~stored));
   report.set_settled(bitmap_of(findings.settled & awaiting_settling(table)));
   report.set_strays(bitmap_of(stored & ~listed));
   if (report.ByteSizeLong() == 0) return former.any() && findings.owed.empty() && findings.silent.empty();
-  report.set_arc(table.arc);
+  report.set_table(table.id.number());
   report.set_epoch(table.epoch);
   *report.mutable_from() = peers_.self();
   // An earlier report is not waited for, because a lost one ends only when its call times out.
@@ -336,7 +336,7 @@ bool Surveyor::report(const PlacementTable& table, const Findings& findings) {
 }
 
 awaitable<void> Surveyor::send_report(wire::PlacementReport report) {
-  const auto arc = report.arc();
+  const auto arc = table_in(report).arc();
   Request request;
   *request.header.mutable_placement_report() = std::move(report);
   // The next survey repeats a report that was lost.
@@ -347,52 +347,53 @@ awaitable<void> Surveyor::send_report(wire::PlacementReport report) {
 
 std::optional<Surveyor::Work> Surveyor::take_work(std::span<const Need> needs) {
   for (const auto need : needs)
-    for (auto& [arc, state] : arcs_)
+    for (auto& [id, state] : states_)
       if (auto& buckets = state.findings.wanted(need); buckets.any() && state.taken.insert(need).second)
-        return Work{arc, need, std::exchange(buckets, {})};
+        return Work{id, need, std::exchange(buckets, {})};
   return std::nullopt;
 }
 
-void Surveyor::fetched(ArcNumber arc, Need need, std::uint64_t bytes) {
-  auto& left = arcs_[arc].findings.bytes_left(need);
+void Surveyor::fetched(TableId id, Need need, std::uint64_t bytes) {
+  auto& left = states_[id].findings.bytes_left(need);
   left -= std::min(left, bytes);
 }
 
 void Surveyor::end_work(const Work& work, bool made_progress) {
-  auto& state = arcs_[work.arc];
+  auto& state = states_[work.table];
   state.taken.erase(work.need);
   state.findings.wanted(work.need).reset();
-  const auto& table = tables_.known(work.arc);
+  const auto& table = tables_.known(work.table);
   if (!made_progress || !table) return;
   state.pause = {};
-  survey_soon(work.arc);
+  survey_soon(work.table);
   std::set<NodeIndex> others;
   for (Bucket bucket = 0; bucket < kBuckets; ++bucket)
     if (const auto listed = table->rows.at(bucket).listed(); work.buckets[bucket])
       others.insert(listed.begin(), listed.end());
   others.erase(peers_.self_in(*table));
   wire::PlacementNews news;
-  news.add_compare(work.arc);
+  news.add_compare(work.table.number());
   for (const auto node : others)
     if (!peers_.is_suspect(*table, node)) peers_.post(table->nodes[node].peer(), news);
 }
 
 void Surveyor::add_status(wire::BlockStatus& status, ArcRange listed) const {
-  for (const auto& [arc, state] : arcs_) {
-    const auto& table = tables_.known(arc);
+  std::set<ArcNumber> degraded, at_risk, moving, lacking;
+  for (const auto& [id, state] : states_) {
+    const auto& table = tables_.known(id);
     if (!table) continue;
     const auto& findings = state.findings;
     status.set_repair_bytes(status.repair_bytes() + findings.repair_bytes);
     status.set_move_bytes(status.move_bytes() + findings.move_bytes);
     status.set_convert_bytes(status.convert_bytes() + findings.convert_bytes);
-    if (findings.lacks_fragments) status.set_arcs_degraded(status.arcs_degraded() + 1);
-    if (findings.is_at_risk) status.set_arcs_at_risk(status.arcs_at_risk() + 1);
+    if (findings.lacks_fragments) degraded.insert(id.arc());
+    if (findings.is_at_risk) at_risk.insert(id.arc());
     status.set_lost(status.lost() + findings.lost);
-    if (state.epoch != table->epoch || state.has_more_to_do) status.set_arcs_moving(status.arcs_moving() + 1);
-    if (state.epoch != table->epoch || findings.lacking.any()) status.set_arcs_lacking(status.arcs_lacking() + 1);
-    if (!listed.contains(arc)) continue;
-    auto& row = *status.add_arcs();
-    row.set_arc(arc);
+    if (state.epoch != table->epoch || state.has_more_to_do) moving.insert(id.arc());
+    if (state.epoch != table->epoch || findings.lacking.any()) lacking.insert(id.arc());
+    if (!listed.contains(id.arc())) continue;
+    auto& row = *status.add_surveys();
+    row.set_table(id.number());
     row.set_epoch(state.epoch);
     row.set_lacking(bitmap_of(findings.lacking));
     row.set_moving(bitmap_of(findings.moving));
@@ -408,6 +409,10 @@ void Surveyor::add_status(wire::BlockStatus& status, ArcRange listed) const {
       one.set_buckets(bitmap_of(buckets));
     }
   }
+  status.set_arcs_degraded(static_cast<std::uint32_t>(degraded.size()));
+  status.set_arcs_at_risk(static_cast<std::uint32_t>(at_risk.size()));
+  status.set_arcs_moving(static_cast<std::uint32_t>(moving.size()));
+  status.set_arcs_lacking(static_cast<std::uint32_t>(lacking.size()));
 }
 
 }  // namespace chordfs

@@ -6,6 +6,7 @@
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction.
 // Errors: busy if the arc does not answer in time.
 
+#include <array>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -23,30 +24,30 @@ using TablePtr = std::shared_ptr<const PlacementTable>;
 
 class TableCache {
  public:
-  /// This is called with the arc and its previous table, which may be null.
-  using Changed = std::function<void(ArcNumber, const TablePtr&)>;
+  /// This is called with the previous table, which may be null.
+  using Changed = std::function<void(TableId, const TablePtr&)>;
 
   /// Unless `may_have_tables`, all arcs count as having none until they say otherwise.
   TableCache(Client& client, bool may_have_tables, Changed changed);
   awaitable<void> stop();
 
-  /// Returns null if the arc has no table, or has not been asked.
-  const TablePtr& known(ArcNumber arc) const { return entries_[arc].table; }
-  /// Returns true if the arc had no table when it was asked last.
-  bool has_none(ArcNumber arc) const { return entries_[arc].has_none; }
-  ArcNumber arcs() const { return static_cast<ArcNumber>(entries_.size()); }
+  /// Returns null if there is no such table, or its arc has not been asked.
+  const TablePtr& known(TableId id) const;
+  /// Returns true if the arc had no table of the default class when it was asked last.
+  bool has_none(ArcNumber arc) const { return entries_.front()[arc].has_none; }
+  ArcNumber arcs() const { return static_cast<ArcNumber>(entries_.front().size()); }
 
   /// The arc's leader has announced this version.
-  void heard(ArcNumber arc, std::uint64_t version);
+  void heard(TableId id, std::uint64_t version);
   /// Returns a table that is at least as new as the arc's was at the call, or null if the arc has none.
-  awaitable<Result<TablePtr>> fetch(ArcNumber arc);
+  awaitable<Result<TablePtr>> fetch(TableId id);
   /// Calls fetch() unless the known table has at least this version.
-  awaitable<Result<TablePtr>> at_least(ArcNumber arc, std::uint64_t version);
+  awaitable<Result<TablePtr>> at_least(TableId id, std::uint64_t version);
 
   /// Runs a change of this node's blocks that is right only under the known table's epoch.
-  awaitable<Result<void>> under_epoch(ArcNumber arc, awaitable<Result<void>> change);
+  awaitable<Result<void>> under_epoch(TableId id, awaitable<Result<void>> change);
   /// Returns once no change runs under an earlier epoch than the known table's.
-  awaitable<Result<void>> wait_for_earlier_epochs(ArcNumber arc);
+  awaitable<Result<void>> wait_for_earlier_epochs(TableId id);
   bool has_changes_running() const { return !running_.empty(); }
 
  private:
@@ -60,16 +61,17 @@ class TableCache {
     Signal fetched;
   };
 
-  awaitable<void> refresh(ArcNumber arc);
-  void demand(ArcNumber arc);
-  awaitable<void> keep_fetching(ArcNumber arc);
-  awaitable<Result<void>> fetch_once(ArcNumber arc);
-  awaitable<void> ask(ArcNumber arc, OneShot<Result<wire::QueryAnswer>> done);
+  Entry& entry_of(TableId id);
+  awaitable<void> refresh(TableId id);
+  void demand(TableId id);
+  awaitable<void> keep_fetching(TableId id);
+  awaitable<Result<void>> fetch_once(TableId id);
+  awaitable<void> ask(TableId id, OneShot<Result<wire::QueryAnswer>> done);
 
   Client& client_;
   const Changed changed_;
-  std::vector<Entry> entries_;
-  std::multiset<std::pair<ArcNumber, std::uint64_t>> running_;
+  std::array<std::vector<Entry>, kClassesMax> entries_;  ///< A class gets its entries when it is first needed.
+  std::multiset<std::pair<TableId, std::uint64_t>> running_;
   /// A query may wait long for nodes that were silent. Later demands would wait behind it, so it is given up.
   AdaptiveTimeout timeout_{3s, 60s};
   Signal ended_;

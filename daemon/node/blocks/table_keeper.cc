@@ -8,6 +8,7 @@
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 #include "proto/client/whole_ring.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs {
 
@@ -54,9 +55,10 @@ awaitable<void> TableKeeper::stop() {
 }
 
 Result<void> TableKeeper::report(wire::PlacementReport report) {
-  if (!arcs_.leads(report.arc())) return arcs_.not_owner(report.arc());
-  auto& led = led_[report.arc()];
-  const auto& table = tables_.known(report.arc());
+  const auto id = table_in(report);
+  if (!arcs_.leads(id.arc()) || !id.is_among(tables_.arcs())) return arcs_.not_owner(id.arc());
+  auto& led = led_[id];
+  const auto& table = tables_.known(id);
   const bool only_releases = report.settled().empty() && report.strays().empty();
   auto& place = led.reports[report.from().node()];
   place = std::move(report);
@@ -67,9 +69,10 @@ Result<void> TableKeeper::report(wire::PlacementReport report) {
 }
 
 void TableKeeper::add_status(wire::BlockStatus& status, ArcRange range) const {
-  for (const auto& [arc, led] : led_) {
+  for (const auto& [id, led] : led_) {
+    const auto arc = id.arc();
     if (!range.contains(arc)) continue;
-    const auto& table = tables_.known(arc);
+    const auto& table = tables_.known(id);
     if (!table || !arcs_.leads(arc) || led.term != arcs_.find(arc)->raft->term()) continue;
     *status.add_tables() = table->to_wire();
     status.mutable_tables()->rbegin()->set_roster(led.roster);
@@ -84,31 +87,35 @@ awaitable<void> TableKeeper::run() {
     if (announces_all) to_announce.clear();
     for (const auto& [number, arc] : arcs_.parts()) {
       if (!arc->serves()) continue;
-      if (announces_all) to_announce.push_back(number);
-      auto& led = led_[number];
-      const bool is_due =
-          led.term != arc->raft->term() || led.roster != roster_.known().number() || runtime_.now() >= led.reports_due;
-      if (is_due && runtime_.now() >= led.not_before && !std::exchange(led.is_running, true))
-        tasks_.spawn("plan an arc", keep(arc));
+      for (ClassNumber storage_class = 0; storage_class < count_classes(roster_.known().classes()); ++storage_class) {
+        const TableId id(number, storage_class);
+        if (announces_all) to_announce.push_back(id);
+        auto& led = led_[id];
+        const bool is_due = led.term != arc->raft->term() || led.roster != roster_.known().number() ||
+                            runtime_.now() >= led.reports_due;
+        if (is_due && runtime_.now() >= led.not_before && !std::exchange(led.is_running, true))
+          tasks_.spawn("plan an arc", keep(arc, id));
+      }
     }
     announce(to_announce);
   }
 }
 
-void TableKeeper::announce(const std::vector<ArcNumber>& arcs) {
+void TableKeeper::announce(const std::vector<TableId>& ids) {
   wire::PlacementNews news;
   std::map<std::string, wire::Peer> nodes;
-  for (const auto arc : arcs) {
-    const auto& table = tables_.known(arc);
-    if (!arcs_.leads(arc) || (!table && !tables_.has_none(arc))) continue;
-    news.add_arcs(arc);
+  for (const auto id : ids) {
+    const auto arc = id.arc();
+    const auto& table = tables_.known(id);
+    if (!arcs_.leads(arc) || (!table && !(id.is_default() && tables_.has_none(arc)))) continue;
+    news.add_tables(id.number());
     news.add_versions(table ? table->version : 0);
     // Without a table the members keep the blocks, and they may be in no roster yet.
     if (!table)
       for (const auto& member : arcs_.find(arc)->raft->view().everybody())
         nodes.try_emplace(member.node.bytes(), peer_of(member, member.at));
   }
-  if (news.arcs().empty()) return;
+  if (news.tables().empty()) return;
   *news.mutable_leader() = peers_.self();
   for (const auto& node : roster_.known().nodes())
     if (node.state() == wire::Roster::IN || node.state() == wire::Roster::LEAVING)
@@ -117,49 +124,50 @@ void TableKeeper::announce(const std::vector<ArcNumber>& arcs) {
   for (const auto& [identity, peer] : nodes) peers_.post(peer, news);
 }
 
-awaitable<void> TableKeeper::keep(ArcPtr arc) {
+awaitable<void> TableKeeper::keep(ArcPtr arc, TableId id) {
   const auto place = co_await places_.acquire();
-  auto& led = led_[arc->number];
-  if (const auto updated = co_await update(arc, led); !updated) {
-    spdlog::debug("arc {}: cannot update its block placement table: {}", arc->number, updated.error().text());
+  auto& led = led_[id];
+  if (const auto updated = co_await update(arc, id, led); !updated) {
+    spdlog::debug("arc {}: cannot update its block placement table: {}", id, updated.error().text());
     led.term = 0;
     led.not_before = runtime_.now() + kTableRetry;
   }
   led.is_running = false;
 }
 
-/// Until now every acknowledged block is on a majority of the voters. The table says just that.
-awaitable<Result<PlacementTable>> TableKeeper::first_table_of(ArcPtr arc) {
+/// Until now every acknowledged block of the default class is on a majority of the voters. The table says just that.
+awaitable<Result<PlacementTable>> TableKeeper::first_table_of(ArcPtr arc, TableId id) {
   wire::Query query;
   query.mutable_get_placement();
   CO_TRY(const auto answer, accepted(co_await ask(arcs_, arc->number, std::move(query))));
-  if (!supports(answer.level(), feature::kPlacement) || !arc->serves() || !arc->raft->view_committed() ||
-      arc->raft->view().joint())
+  if (!supports(answer.level(), id.is_default() ? feature::kPlacement : feature::kStorageClasses) || !arc->serves() ||
+      (id.is_default() && (!arc->raft->view_committed() || arc->raft->view().joint())))
     co_return Error{Errc::busy,
                     "cannot assign holders to the arc's blocks yet: its feature version is too low, it is not ready, "
                     "or its replicas are changing"};
   std::vector<wire::Peer> voters;
   for (const auto& voter : arc->raft->view().voters) voters.push_back(peer_of(voter, voter.at));
-  co_return first_table(arc->number, voters);
+  co_return id.is_default() ? first_table(id, voters)
+                            : empty_table(id, voters, roster_for(roster_.known(), id.storage_class()), tables_.arcs());
 }
 
-awaitable<Result<void>> TableKeeper::update(ArcPtr arc, Led& led) {
+awaitable<Result<void>> TableKeeper::update(ArcPtr arc, TableId id, Led& led) {
   if (!arc->serves()) co_return arcs_.not_owner(arc->number);
   const auto term = arc->raft->term();
   if (led.term != term) {
-    CO_TRY_VOID(co_await tables_.fetch(arc->number));
+    CO_TRY_VOID(co_await tables_.fetch(id));
     led.term = term;
     led.roster = 0;
   }
-  const auto before = tables_.known(arc->number);
-  CO_TRY(auto next, before ? Result<PlacementTable>(*before) : co_await first_table_of(arc));
+  const auto before = tables_.known(id);
+  CO_TRY(auto next, before ? Result<PlacementTable>(*before) : co_await first_table_of(arc, id));
   led.reports_due = Time::max();
   for (const auto& [from, report] : std::exchange(led.reports, {})) next = with_report(std::move(next), report);
 
   const auto& roster = roster_.known();
   const auto roster_number = roster.number();
   if (roster_number != 0 && roster_number >= next.roster) {
-    next = plan(next, roster, tables_.arcs());
+    next = plan(next, roster_for(roster, id.storage_class()), tables_.arcs());
     for (const auto& node : next.nodes)
       if (node.state() != wire::Roster::FORGOTTEN && find_in_roster(roster, node.peer().node()) == nullptr)
         roster_.mention(node.peer());
@@ -175,8 +183,8 @@ awaitable<Result<void>> TableKeeper::update(ArcPtr arc, Led& led) {
     if (!before || needs_new_epoch(*before, next)) next.epoch = next.version;
     *operation.mutable_put_placement()->mutable_placement() = next.to_wire();
     CO_TRY_VOID(accepted(co_await propose(runtime_, arcs_, arc->number, std::move(operation))));
-    CO_TRY_VOID(co_await tables_.fetch(arc->number));
-    changed_.push_back(arc->number);
+    CO_TRY_VOID(co_await tables_.fetch(id));
+    changed_.push_back(id);
     led.not_before = runtime_.now() + (std::max(roster.nodes_size() - kNodesWithoutBatching, 0) * kBatchingPerNode);
   }
   led.roster = roster_number;

@@ -1,6 +1,6 @@
 #pragma once
-// The TableKeeper maintains the placement tables of the arcs that this node leads. It logs an arc's first table, plans
-// again when the roster changes, takes in what nodes report, and announces the versions.
+// The TableKeeper maintains the placement tables of the arcs that this node leads. It logs the first table of each
+// class, plans again when the roster changes, takes in what nodes report, and announces the versions.
 //
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction. Errors stay inside.
 
@@ -41,18 +41,18 @@ class TableKeeper {
   };
 
   awaitable<void> run();
-  awaitable<void> keep(ArcPtr arc);
-  awaitable<Result<void>> update(ArcPtr arc, Led& led);
-  awaitable<Result<PlacementTable>> first_table_of(ArcPtr arc);
-  void announce(const std::vector<ArcNumber>& arcs);
+  awaitable<void> keep(ArcPtr arc, TableId id);
+  awaitable<Result<void>> update(ArcPtr arc, TableId id, Led& led);
+  awaitable<Result<PlacementTable>> first_table_of(ArcPtr arc, TableId id);
+  void announce(const std::vector<TableId>& ids);
 
   Runtime& runtime_;
   Arcs& arcs_;
   TableCache& tables_;
   RosterWatch& roster_;
   BlockPeers& peers_;
-  std::map<ArcNumber, Led> led_;
-  std::vector<ArcNumber> changed_;  ///< Their versions are still to be announced.
+  std::map<TableId, Led> led_;
+  std::vector<TableId> changed_;  ///< Their versions are still to be announced.
   Semaphore places_;
   TaskGroup tasks_;
 };

@@ -10,7 +10,9 @@ namespace {
 
 Need need_in(const PlacementTable& table, const BlockShards& block, Layout layout) {
   if (!block.has_full_margin(table, layout)) return block.margin(layout) <= 0 ? Need::urgent : Need::repair;
-  const auto leaves = [&](const StoredShard& stored) { return table.is_leaving(stored.node); };
+  const auto leaves = [&](const StoredShard& stored) {
+    return table.is_leaving(stored.node) || table.nodes[stored.node].is_ineligible();
+  };
   return std::ranges::any_of(block.shards, leaves) ? Need::drain : Need::move;
 }
 

@@ -12,7 +12,7 @@ namespace chordfs {
 enum class Need : std::uint8_t {
   urgent,  ///< It survives no further loss.
   repair,  ///< It has too few shards.
-  drain,   ///< It has all its shards, and one of them is on a node that leaves.
+  drain,   ///< It has all its shards, and one of them is on a node that leaves, or has no disk for it.
   move,
   convert,
 };

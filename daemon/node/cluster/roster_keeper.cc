@@ -61,7 +61,7 @@ awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
   heard = {.report = beat.self(),
            .silence = {},
            .period = wire::from_milliseconds(beat.period()),
-           .is_nearly_full = beat.is_nearly_full(),
+           .nearly_full = ClassSet(beat.nearly_full_classes()).set(kDefaultClass, beat.is_nearly_full()),
            .has_returned = heard.has_returned || heard.silence >= std::max(kAwayAfter, 3 * heard.period)};
   if (beat.space().total() > 0) heard.space = beat.space();
   const auto replaces_sender = [&](const auto& node) { return node.replaces() == sender; };
@@ -79,7 +79,9 @@ awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
   }
   Reply reply;
   if (roster_ && roster_->number() != beat.known()) *reply.header.mutable_heartbeat() = *roster_;
-  reply.header.set_has_space(has_space_);
+  reply.header.set_has_space(!without_space_[kDefaultClass]);
+  reply.header.set_classes_without_space(
+      static_cast<std::uint32_t>(ClassSet(without_space_).reset(kDefaultClass).to_ulong()));
   co_return reply;
 }
 
@@ -115,7 +117,7 @@ awaitable<Result<Reply>> RosterKeeper::set_maintenance(wire::MaintenanceRequest 
   co_return reply;
 }
 
-Result<Reply> RosterKeeper::space() const {
+Result<Reply> RosterKeeper::space(ClassNumber number) const {
   if (!arcs_.leads(0)) return arcs_.not_owner(0);
   const Error unknown{Errc::not_supported, "some nodes have not reported their free space yet"};
   if (!roster_ || term_ != arcs_.find(0)->raft->term()) return unknown;
@@ -135,9 +137,13 @@ Result<Reply> RosterKeeper::space() const {
     status.set_trash_bytes(space->trash_bytes());
     status.mutable_blocks()->set_layout(roster_->layout());
     *status.mutable_blocks()->mutable_disks() = space->disks();
+    *status.mutable_blocks()->mutable_tags() = space->tags();
+    *status.mutable_blocks()->mutable_usage() = space->classes();
   }
   if (nodes.empty()) return unknown;
-  const auto sum = space_of(nodes);
+  nodes.front().mutable_blocks()->set_classes_roster(roster_->number());
+  *nodes.front().mutable_blocks()->mutable_classes() = roster_->classes();
+  const auto sum = space_of(nodes, number);
   Reply reply;
   reply.header.mutable_ring_space()->set_total(sum.bytes_total);
   reply.header.mutable_ring_space()->set_free(sum.bytes_free);
@@ -182,10 +188,14 @@ awaitable<Result<void>> RosterKeeper::step() {
 }
 
 void RosterKeeper::look_at_space() {
-  std::set<std::string> nearly_full;
-  for (const auto& [node, heard] : heard_)
-    if (heard.is_nearly_full) nearly_full.insert(node);
-  has_space_ = nearly_full.empty() || has_space_without(ClusterMap::of(*roster_, clock_.earliest()), nearly_full);
+  for (ClassNumber number = 0; number < count_classes(roster_->classes()); ++number) {
+    std::set<std::string> nearly_full;
+    for (const auto& [node, heard] : heard_)
+      if (heard.nearly_full[number]) nearly_full.insert(node);
+    without_space_[number] =
+        !nearly_full.empty() &&
+        !has_space_without(ClusterMap::of(*roster_, clock_.earliest()).for_class(number), nearly_full);
+  }
 }
 
 awaitable<Result<void>> RosterKeeper::commit(wire::Roster next) {
@@ -217,6 +227,7 @@ wire::Roster RosterKeeper::next_roster() const {
   roster.set_replicas(static_cast<std::uint32_t>(replicas_()));
   roster.set_paused(settings_.known().rebalance_paused());
   roster.set_layout(settings_.known().layout());
+  update_classes(roster);
   const auto evicted = find_evicted(roster);
   for (auto& node : *roster.mutable_nodes()) update(node, evicted.contains(node.peer().node()));
   add_new_nodes(roster);
@@ -300,6 +311,7 @@ void RosterKeeper::add_new_nodes(wire::Roster& roster) const {
       other.set_is_replaced(true);
     }
     auto& node = *roster.add_nodes() = *heard.report;
+    if (roster.classes().empty()) node.clear_tags();
     node.set_since(clock_.latest());
   }
   for (const auto& [identity, peer] : mentioned_) {
@@ -310,18 +322,47 @@ void RosterKeeper::add_new_nodes(wire::Roster& roster) const {
   }
 }
 
+/// Blocks may outlive their class in the settings, so the list never shrinks.
+void RosterKeeper::update_classes(wire::Roster& roster) const {
+  auto classes = settings_.known().classes();
+  append_missing(classes, roster.classes());
+  for (const auto& [node, heard] : heard_)
+    if (heard.space) extend_classes(classes, static_cast<ClassNumber>(heard.space->classes_size()));
+  for (int number = 1; number < classes.size(); ++number) {
+    const bool had_data = number < roster.classes_size() && roster.classes(number).has_data();
+    classes[number].set_has_data(std::ranges::any_of(roster.nodes(), [&](const auto& node) {
+      if (node.state() == wire::Roster::FORGOTTEN || node.is_replaced()) return false;
+      const auto& heard = heard_.at(node.peer().node());
+      if (!heard.space || heard.silence >= kSpaceOutdatedAfter) return had_data;
+      return number < heard.space->classes_size() && has_blocks(heard.space->classes(number));
+    }));
+  }
+  *roster.mutable_classes() = std::move(classes);
+}
+
 /// All weights are published together. Otherwise nodes that share a filling filesystem would pass blocks to and fro.
 void RosterKeeper::update_weights(wire::Roster& roster) const {
+  const bool has_tags = !roster.classes().empty();
+  const auto is_outdated = [&](std::uint64_t listed, std::uint64_t reported) {
+    const auto change = std::max(listed, reported) - std::min(listed, reported);
+    const auto tolerance = std::max(listed / 100 * kWeightTolerancePercent, kWeightToleranceMin);
+    return (listed == 0) != (reported == 0) || (change > tolerance && runtime_.now() >= changed_at_ + kReweighAfter);
+  };
+  const auto is_current = [&](const wire::TagSpace& listed, const wire::TagSpace& reported) {
+    return listed.tag() == reported.tag() && !is_outdated(listed.weight(), reported.weight());
+  };
   const bool is_due = std::ranges::any_of(roster.nodes(), [&](const auto& node) {
     const auto* report = report_of(node);
     if (report == nullptr || node.state() != wire::Roster::IN) return false;
-    const auto change = std::max(node.weight(), report->weight()) - std::min(node.weight(), report->weight());
-    const auto tolerance = std::max(node.weight() / 100 * kWeightTolerancePercent, kWeightToleranceMin);
-    return node.weight() == 0 || (change > tolerance && runtime_.now() >= changed_at_ + kReweighAfter);
+    return is_outdated(node.weight(), std::max<std::uint64_t>(report->weight(), 1)) ||
+           (has_tags && !std::ranges::equal(node.tags(), report->tags(), is_current));
   });
   if (!is_due) return;
   for (auto& node : *roster.mutable_nodes())
-    if (const auto* report = report_of(node)) node.set_weight(std::max<std::uint64_t>(report->weight(), 1));
+    if (const auto* report = report_of(node)) {
+      node.set_weight(std::max<std::uint64_t>(report->weight(), 1));
+      if (has_tags) *node.mutable_tags() = report->tags();
+    }
 }
 
 }  // namespace chordfs

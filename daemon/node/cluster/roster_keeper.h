@@ -13,7 +13,7 @@
 #include "daemon/arc/arcs.h"
 #include "daemon/node/shared/ring_clock.h"
 #include "daemon/node/shared/settings_watch.h"
-#include "proto/wire/placement.pb.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs {
 
@@ -44,14 +44,14 @@ class RosterKeeper {
   awaitable<Result<wire::Roster>> read();
 
   /// Returns the usable space of the nodes that send heartbeats. Errors: not_owner, not_supported.
-  Result<Reply> space() const;
+  Result<Reply> space(ClassNumber number) const;
 
  private:
   struct Heard {
     std::optional<wire::Roster::Node> report;
     Duration silence{};  ///< This is counted in steps, so that a leader that was suspended blames no other node.
     Duration period{};
-    bool is_nearly_full = false;
+    ClassSet nearly_full = {};
     bool has_returned = false;  ///< It was away, and the roster does not say so yet.
     std::optional<wire::NodeSpace> space = {};
   };
@@ -65,6 +65,7 @@ class RosterKeeper {
   void look_at_space();
   void set_state(wire::Roster::Node& node, wire::Roster::State state) const;
   void add_new_nodes(wire::Roster& roster) const;
+  void update_classes(wire::Roster& roster) const;
   void update_weights(wire::Roster& roster) const;
   const wire::Roster::Node* report_of(const wire::Roster::Node& node) const;
 
@@ -81,7 +82,7 @@ class RosterKeeper {
   std::map<std::string, wire::Peer> mentioned_;
   std::set<std::string> to_forget_, to_fence_;
   std::set<std::string> not_replaced_;  ///< These live on, although another node has adopted a disk of theirs.
-  bool has_space_ = true;
+  ClassSet without_space_;
   Semaphore one_change_{1};
   Time changed_at_{};
   Signal wake_, changed_;

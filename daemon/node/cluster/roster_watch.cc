@@ -33,7 +33,7 @@ awaitable<void> RosterWatch::stop() {
 
 /// A data directory that has left its ring may join another.
 void RosterWatch::start() {
-  has_space_ = true;
+  has_space_.set();
   tasks_.spawn("send heartbeats", run());
 }
 
@@ -117,7 +117,9 @@ wire::Heartbeat RosterWatch::next_heartbeat() {
   wire::Heartbeat beat;
   *beat.mutable_self() = hooks_.self();
   beat.mutable_self()->set_run(run_);
-  beat.set_is_nearly_full(hooks_.is_nearly_full());
+  auto nearly_full = hooks_.nearly_full();
+  beat.set_is_nearly_full(nearly_full[kDefaultClass]);
+  beat.set_nearly_full_classes(static_cast<std::uint32_t>(nearly_full.reset(kDefaultClass).to_ulong()));
   beat.set_known(roster_.number());
   beat.set_period(wire::milliseconds_of(period_));
   std::erase_if(mentioned_, [this](const auto& one) { return find_in_roster(roster_, one.first) != nullptr; });
@@ -146,6 +148,12 @@ bool RosterWatch::has_space_changed() const {
     return std::max(one, other) - std::min(one, other) >
            std::max(kSpaceToleranceMin, space.total() / kSpaceToleranceShare);
   };
+  const auto is_same_tag = [&](const wire::TagSpace& one, const wire::TagSpace& other) {
+    return one.tag() == other.tag() && !differs(one.free(), other.free());
+  };
+  if (!std::ranges::equal(space.classes(), told_space_.classes(), {}, has_blocks, has_blocks) ||
+      (!space.classes().empty() && !std::ranges::equal(space.tags(), told_space_.tags(), is_same_tag)))
+    return true;
   return differs(space.total(), told_space_.total()) || differs(space.free(), told_space_.free()) ||
          differs(space.trash_bytes(), told_space_.trash_bytes());
 }
@@ -175,12 +183,13 @@ awaitable<void> RosterWatch::run() {
       take(std::move(*reply->header.mutable_heartbeat()));
     if (reply) answered_at_ = runtime.now();
     // Silence says nothing about space, and must not have the trash purged.
-    if (reply) has_space_ = reply->header.has_space();
+    if (reply)
+      has_space_ = ClassSet(~reply->header.classes_without_space()).set(kDefaultClass, reply->header.has_space());
     if (std::exchange(saved_, roster_.number()) != roster_.number()) tasks_.spawn("store the roster", save());
 
     co_await runtime.sleep(kHeartbeatPauseMin);
     const auto pause =
-        reply && is_up_to_date() && !hooks_.is_nearly_full() ? period_ : std::min(period_, kHeartbeatRetry);
+        reply && is_up_to_date() && hooks_.nearly_full().none() ? period_ : std::min(period_, kHeartbeatRetry);
     const auto look_every = std::max<Duration>(kSpaceLookEvery, roster_.nodes_size() * kSpaceLookPerNode);
     for (const auto until = runtime.now() + runtime.jitter(pause - kHeartbeatPauseMin);
          !is_hurried_ && runtime.now() < until;) {

@@ -23,7 +23,7 @@ class RosterWatch {
     std::function<wire::Roster::Node()> self;
     /// Returns true if `chordfs recover` has given the node up.
     std::function<bool(const Uuid&)> is_fenced;
-    std::function<bool()> is_nearly_full;
+    std::function<ClassSet()> nearly_full;
     std::function<wire::NodeSpace()> space;
     std::function<void()> changed;
   };
@@ -47,8 +47,8 @@ class RosterWatch {
   /// Returns true if a node or a disk is missing that may come back.
   bool lacks_capacity() const { return lacks_capacity_; }
 
-  /// After start(), this returns true unless the last answer to a heartbeat said that much of the ring is nearly full.
-  bool has_space() const { return has_space_; }
+  /// After start(), this returns true unless the last answer to a heartbeat said that much of the class is nearly full.
+  bool has_space(ClassNumber number) const { return has_space_[number]; }
 
   /// Puts this node in maintenance for at least so long.
   awaitable<Result<void>> begin_maintenance(std::chrono::seconds time, Duration deadline);
@@ -81,7 +81,8 @@ class RosterWatch {
   wire::Roster roster_;
   const std::uint64_t run_;
   std::map<Uuid, std::int64_t> maintenance_until_;
-  bool lacks_capacity_ = false, has_space_ = false;
+  bool lacks_capacity_ = false;
+  ClassSet has_space_;
   std::uint64_t highest_ = 0, saved_ = 0;
   std::map<std::string, wire::Peer> mentioned_;
   std::set<std::string> to_forget_;

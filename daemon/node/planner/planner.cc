@@ -35,7 +35,7 @@ PlacementTable compacted(PlacementTable table) {
   const auto all = std::exchange(table.nodes, {});
   for (auto& index : renumbered) {
     if (index == PlacementTable::kNobody) continue;
-    table.nodes.add(all[index].peer(), all[index].state());
+    table.nodes.add(all[index]);
     index = static_cast<NodeIndex>(table.nodes.size() - 1);
   }
   if (table.nodes.size() == all.size()) return table;
@@ -55,12 +55,12 @@ class Planner {
       : table_(std::move(table)),
         roster_(roster),
         arcs_(arcs),
-        candidates_(roster, roster.replicas(), table_.arc, arcs) {
+        candidates_(roster, roster.replicas(), table_.id.arc(), arcs) {
     std::map<std::string, NodeIndex> indices;
     for (const auto& node : table_.nodes) indices.emplace(node.peer().node(), indices.size());
     for (const auto& node : roster.nodes()) {
       const auto index = indices.try_emplace(node.peer().node(), indices.size()).first->second;
-      table_.nodes.put(index, node.peer(), node.state());
+      table_.nodes.put(index, node.peer(), node.state(), node.is_ineligible());
     }
     candidate_of_.resize(table_.nodes.size(), kNoCandidate);
     for (std::size_t candidate = 0; candidate < candidates_.size(); ++candidate) {
@@ -100,12 +100,15 @@ class Planner {
   using Slots = std::vector<NodeIndex>;
   using Moves = Assignment::Moves;
 
-  std::uint64_t seed() const { return mix_bits(roster_.number()) + table_.arc * kSeedsPerArc; }
+  std::uint64_t seed() const { return mix_bits(roster_.number()) + table_.id.number() * kSeedsPerArc; }
   bool is(NodeIndex node, wire::Roster::State state) const { return table_.nodes[node].state() == state; }
   bool may_return(NodeIndex node) const { return is(node, wire::Roster::OUT) && heir_of_[node] == node; }
 
   /// Such a node has not reported to the roster yet. It keeps its slots, and gets no more.
-  bool is_unweighed(NodeIndex node) const { return is(node, wire::Roster::IN) && candidate_of_[node] == kNoCandidate; }
+  bool is_unweighed(NodeIndex node) const {
+    return is(node, wire::Roster::IN) && candidate_of_[node] == kNoCandidate && !is_ineligible(node);
+  }
+  bool is_ineligible(NodeIndex node) const { return is(node, wire::Roster::IN) && table_.nodes[node].is_ineligible(); }
 
   Slots inherited(std::span<const NodeIndex> holders) const {
     Slots nodes(holders.begin(), holders.end());
@@ -152,7 +155,7 @@ class Planner {
     std::erase_if(table_.slot_hints, [this](const SlotHint& hint) { return !may_return(hint.node); });
 
     const auto width = table_.layout.width();
-    const EligibleNodes candidates(roster_, width, table_.arc, arcs_);
+    const EligibleNodes candidates(roster_, width, table_.id.arc(), arcs_);
     Assignment::Rows rows;
     for (Bucket bucket = 0; bucket < kBuckets; ++bucket) rows.at(bucket) = to_assign(slots.at(bucket), width);
     const Assignment assignment(candidates, std::move(rows), seed(), moves);
@@ -186,9 +189,10 @@ class Planner {
     std::vector<NodeIndex> holders, formers, hints;
     holders.reserve(roster_.replicas());
     for (const auto candidate : assigned) holders.push_back(index_of_[candidate]);
-    // Silence replaces a holder if there is a candidate, and never makes a bucket's quorum smaller.
+    // Silence and failed disks replace a holder if there is a candidate, and never make a bucket's quorum smaller.
     for (const auto node : before.holders())
-      if (is_unweighed(node) || (is(node, wire::Roster::OUT) && holders.size() < roster_.replicas()))
+      if (is_unweighed(node) ||
+          ((is(node, wire::Roster::OUT) || is_ineligible(node)) && holders.size() < roster_.replicas()))
         holders.push_back(node);
     if (holders.empty() || holders.size() > kReplicasMax || std::ranges::is_permutation(holders, before.holders()))
       holders.assign(before.holders().begin(), before.holders().end());
@@ -218,13 +222,20 @@ class Planner {
 
 }  // namespace
 
-PlacementTable first_table(ArcNumber arc, const std::vector<wire::Peer>& voters) {
-  PlacementTable table{.arc = arc};
+PlacementTable first_table(TableId id, const std::vector<wire::Peer>& voters) {
+  PlacementTable table{.id = id};
   for (const auto& voter : voters) table.nodes.add(voter);
   std::vector<NodeIndex> all(voters.size());
   std::iota(all.begin(), all.end(), 0);
   table.rows.fill(BucketRow(all, {}, {}, write_quorum(all.size())));
   return table;
+}
+
+PlacementTable empty_table(TableId id, const std::vector<wire::Peer>& voters, wire::Roster roster, ArcNumber arcs) {
+  roster.set_paused(false);
+  auto table = plan(first_table(id, voters), roster, arcs);
+  for (auto& row : table.rows) row = BucketRow(row.holders(), {}, {}, row.min_copies_of_new_blocks(), row.slots());
+  return compacted(std::move(table));
 }
 
 PlacementTable plan(const PlacementTable& table, const wire::Roster& roster, ArcNumber arcs) {

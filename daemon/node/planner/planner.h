@@ -10,9 +10,13 @@
 namespace chordfs {
 
 /// Returns the table in which the arc's voters hold every bucket, as they do before the arc has a table.
-PlacementTable first_table(ArcNumber arc, const std::vector<wire::Peer>& voters);
+PlacementTable first_table(TableId id, const std::vector<wire::Peer>& voters);
 
-/// Returns the table that the roster calls for. Planning again with the same roster changes nothing.
+/// Returns the first table of a class that has no blocks yet. The voters hold it only if the roster has no other nodes.
+PlacementTable empty_table(TableId id, const std::vector<wire::Peer>& voters, wire::Roster roster, ArcNumber arcs);
+
+/// Returns the table that the roster calls for, as the table's class sees it (roster_for). Planning again with the same
+/// roster changes nothing.
 PlacementTable plan(const PlacementTable& table, const wire::Roster& roster, ArcNumber arcs);
 
 /// Returns the table with the changes that a node asks for. A report of another epoch changes nothing.

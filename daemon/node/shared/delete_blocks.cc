@@ -7,15 +7,15 @@
 
 namespace chordfs {
 
-awaitable<Result<void>> delete_dead_blocks(RingClient& client, ArcNumber arc, std::vector<std::string> blocks,
+awaitable<Result<void>> delete_dead_blocks(RingClient& client, TableId table, std::vector<std::string> blocks,
                                            Disposal disposal) {
   Request request;
   auto& drop = *request.header.mutable_drop_block();
-  drop.set_arc(arc);
+  drop.set_table(table.number());
   drop.set_decided(true);
   drop.set_quarantine(disposal == Disposal::quarantine);
   for (auto& block : blocks) drop.add_blocks(std::move(block));
-  CO_TRY_VOID(co_await client.call_arc(arc, std::move(request)));
+  CO_TRY_VOID(co_await client.call_arc(table.arc(), std::move(request)));
   co_return Result<void>();
 }
 

@@ -9,6 +9,7 @@
 #include "proto/base/reached.h"
 #include "proto/base/text/printable.h"
 #include "proto/wire/block_id.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs {
 namespace {
@@ -21,6 +22,13 @@ constexpr Duration kTestPauseMin = 5s, kTestPauseMax = std::chrono::hours(1);
 constexpr std::size_t kReadErrorsMax = 8;
 /// The file and its directory.
 constexpr int kSyncsPerFile = 2;
+
+wire::DiskTag tag_for(DeviceKind kind) {
+  wire::DiskTag tag;
+  tag.set_name(std::string(kind.rotates ? kHddTag : kSsdTag));
+  tag.set_is_guess(kind.is_guess);
+  return tag;
+}
 
 template <class T>
 awaitable<Result<T>> while_pending(PendingRequests& pending, awaitable<Result<T>> request) {
@@ -43,6 +51,7 @@ awaitable<Result<T>> refuse_request(Error error) {
 BlockDisk::BlockDisk(Runtime& runtime, TaskGroup& tasks, Disk& disk)
     : runtime_(runtime), tasks_(tasks), volume_(disk), filesystem_(disk.filesystem()) {
   record_.set_path(disk.path());
+  *record_.mutable_tag() = tag_for(disk.device_kind());
 }
 
 BlockDisk::BlockDisk(Runtime& runtime, TaskGroup& tasks, wire::DiskRecord record, std::unique_ptr<ExtraVolume> volume,
@@ -102,15 +111,20 @@ awaitable<Result<void>> BlockDisk::attach(Opens what, DiskOwner owner) {
   CO_TRY(const auto found, co_await probe());
   if (found.marker != marker() && !(what == Opens::empty && found.is_empty))
     co_return Error{Errc::not_found, fmt::format("{}: {}", record_.path(), kNotMounted)};
-  owner_ = DiskOwner::parse(found.owner);
-  if (what != Opens::foreign && !owner_.node.empty() && !owner.node.empty() && owner_.node != owner.node) {
-    const auto why =
-        fmt::format("node {} has adopted it: to take it back, run chordfs disk adopt", owner_.node.brief());
+  owner_line_ = found.owner;
+  if (const auto node = this->owner().node;
+      what != Opens::foreign && !node.empty() && !owner.node.empty() && node != owner.node) {
+    const auto why = fmt::format("node {} has adopted it: to take it back, run chordfs disk adopt", node.brief());
     if (failure_) failure_->why = why;
     co_return Error{Errc::not_permitted, fmt::format("{}: {}", record_.path(), why)};
   }
   CO_TRY_VOID(co_await with_timeout(extra_->open(marker())));
-  if (!owner.ring.empty()) co_await write_owner(owner);
+  if (const auto marked = tag_in_marker(found.owner);
+      !marked.name().empty() && (tag().empty() || what == Opens::foreign))
+    *record_.mutable_tag() = marked;
+  if (tag().empty()) *record_.mutable_tag() = tag_for(found.kind);
+  // A read-only disk keeps its old owner line, and is still worth reading.
+  if (!owner.ring.empty()) std::ignore = co_await write_owner(owner);
   CO_TRY(space_, co_await with_timeout(extra_->space()));
   filesystem_ = found.filesystem;
   if (record_.use() == wire::DiskRecord::ACTIVE) record_.set_size(space_.total);
@@ -130,10 +144,11 @@ awaitable<Result<void>> BlockDisk::open(Opens what, DiskOwner owner) {
   co_return Result<void>();
 }
 
-/// A read-only disk keeps its old owner line, and is still worth reading.
-awaitable<void> BlockDisk::write_owner(DiskOwner owner) {
-  if (owner != owner_ && co_await with_timeout(extra_->set_owner(owner.ring.empty() ? "" : owner.text())))
-    owner_ = owner;
+awaitable<Result<void>> BlockDisk::write_owner(DiskOwner owner) {
+  auto line = owner_line(owner, record_.tag());
+  if (line != owner_line_) CO_TRY_VOID(co_await with_timeout(extra_->set_owner(line)));
+  owner_line_ = std::move(line);
+  co_return Result<void>();
 }
 
 awaitable<Result<void>> BlockDisk::test_write() {

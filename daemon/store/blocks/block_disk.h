@@ -40,6 +40,8 @@ class BlockDisk final : public Volume {
   DiskNumber number() const { return static_cast<DiskNumber>(record_.number()); }
   const wire::DiskRecord& record() const { return record_; }
   wire::DiskRecord& record() { return record_; }
+  /// It is empty for a disk that has been absent since a version before 0.5.
+  const std::string& tag() const { return record_.tag().name(); }
   const std::optional<Failure>& failure() const { return failure_; }
   bool is_forgotten() const { return record_.use() == wire::DiskRecord::FORGOTTEN; }
   bool is_read_only() const { return failure_ && failure_->kind == Failure::Kind::read_only; }
@@ -61,6 +63,7 @@ class BlockDisk final : public Volume {
   /// These count the entries of the index that name this disk.
   struct Contents {
     Tally sound, damaged, quarantined;
+    std::array<std::uint64_t, kClassesMax> bytes_of_class{};  ///< Sound and damaged.
   };
   Contents& contents() { return contents_; }
   const Contents& contents() const { return contents_; }
@@ -79,7 +82,7 @@ class BlockDisk final : public Volume {
   awaitable<Result<void>> open(Opens what, DiskOwner owner);
 
   /// Returns what the marker said when the disk was opened.
-  const DiskOwner& owner() const { return owner_; }
+  DiskOwner owner() const { return DiskOwner::parse(owner_line_); }
 
   /// Tests a failed disk, and returns true if it works again. Each relapse makes the next test wait longer.
   awaitable<bool> recover(DiskOwner owner);
@@ -87,8 +90,8 @@ class BlockDisk final : public Volume {
   /// This grows whenever the disk has come back.
   std::uint64_t opens() const { return opens_; }
   std::string cursor_after(const std::string& cursor) const { return extra_ ? extra_->cursor_after(cursor) : ""; }
-  /// Without an owner any node can use the disk.
-  awaitable<void> write_owner(DiskOwner owner);
+  /// Writes the tag, too. Without an owner any node can use the disk.
+  awaitable<Result<void>> write_owner(DiskOwner owner);
   void close_files() { extra_->close_files(); }
 
   awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose) override;
@@ -122,7 +125,7 @@ class BlockDisk final : public Volume {
   PendingRequests pending_{runtime_};
   DiskWrites writes_{runtime_};
   std::optional<Failure> failure_;
-  DiskOwner owner_;
+  std::string owner_line_;
   std::set<std::string> unreadable_;  ///< Reads of these files have failed since the last one that worked.
   std::uint64_t opens_ = 0;
   bool is_measured_ = false;

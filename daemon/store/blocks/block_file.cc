@@ -24,7 +24,7 @@ int digit(char c) {
 }
 
 Error corrupt(const BlockName& name, const std::string& why) {
-  return {Errc::corrupt, fmt::format("block {} of arc {}, file {}: {}", hex(name.id), name.arc, name.file(), why)};
+  return {Errc::corrupt, fmt::format("block {} of arc {}, file {}: {}", hex(name.id), name.table, name.file(), why)};
 }
 
 const Crc32cJoiner& whole_pieces() {
@@ -37,7 +37,7 @@ const Crc32cJoiner& whole_pieces() {
 std::string BlockName::file() const {
   std::string bytes;
   if (shard.is_fragment()) append_u16(bytes, shard.number());
-  append_u32(bytes, arc);
+  append_u32(bytes, table.number());
   return hex(bytes + id);
 }
 
@@ -49,10 +49,10 @@ std::optional<BlockName> BlockName::parse(std::string_view file) {
     if (high < 0 || low < 0) return std::nullopt;
     bytes.push_back(static_cast<char>(high << 4 | low));
   }
-  if (bytes.size() == kReplicaNameBytes) return BlockName{read_u32(bytes), bytes.substr(4)};
+  if (bytes.size() == kReplicaNameBytes) return BlockName{TableId::from_number(read_u32(bytes)), bytes.substr(4)};
   const auto shard = Shard::from_number(read_u16(bytes));
   if (!shard || !shard->is_fragment()) return std::nullopt;
-  return BlockName{read_u32(bytes.substr(2)), bytes.substr(6), *shard};
+  return BlockName{TableId::from_number(read_u32(bytes.substr(2))), bytes.substr(6), *shard};
 }
 
 KnownCrc BlockHeader::crc_of(std::size_t begin, std::size_t end) const {
@@ -93,7 +93,7 @@ std::string BlockHeader::encode(const BlockName& name) const {
   append_u32(out, kBlockMagic);
   append_u16(out, version_of(name));
   append_u16(out, name.shard.number());
-  append_u32(out, name.arc);
+  append_u32(out, name.table.number());
   out += name.id;
   append_u32(out, block_length);
   append_u32(out, name.shard.is_fragment() ? block_crc : kPieceBytes);
@@ -116,9 +116,9 @@ Result<BlockHeader> BlockHeader::decode(const BlockName& name, std::string_view 
   if (beginning.size() < size) return corrupt(name, "truncated within its header");
   if (read_u32(beginning.substr(size - 4)) != crc32c(beginning.substr(0, size - 4)))
     return corrupt(name, "header damaged");
-  if (read_u32(beginning.substr(8)) != name.arc || beginning.substr(12, kBlockIdBytes) != name.id)
+  if (read_u32(beginning.substr(8)) != name.table.number() || beginning.substr(12, kBlockIdBytes) != name.id)
     return corrupt(name, fmt::format("holds the wrong block, {} of arc {}", hex(beginning.substr(12, kBlockIdBytes)),
-                                     read_u32(beginning.substr(8))));
+                                     TableId::from_number(read_u32(beginning.substr(8)))));
   if (read_u16(beginning.substr(6)) != name.shard.number())
     return corrupt(name, "holds a different fragment than expected");
   if (!name.shard.is_fragment() && read_u32(beginning.substr(40)) != kPieceBytes)

@@ -13,12 +13,13 @@
 #include "proto/wire/block_layout.h"
 #include "proto/wire/layout.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/table_id.h"
 
 namespace chordfs {
 
 /// This names one shard of a block.
 struct BlockName {
-  std::uint32_t arc = 0;
+  TableId table = {};
   std::string id;  ///< kBlockIdBytes
   Shard shard = {};
 

@@ -37,7 +37,7 @@ std::optional<Shard> shard_in(std::string_view key, std::size_t bytes) {
 }
 
 std::string tally_key(const TallyKey& key) {
-  auto out = kTallyLetter + block_index::start_of(key.arc, key.bucket);
+  auto out = kTallyLetter + block_index::start_of(key.table, key.bucket);
   append_place(out, key.disk, key.damaged);
   append_shard(out, key.shard);
   return out;
@@ -93,8 +93,9 @@ void scan_letter(const RecordView& view, char letter, std::string_view after, st
   view.scan(begin, end, [&](std::string_view key, std::string_view value) {
     const auto shard = shard_in(key, kBucketKeyBytes + kBlockIdBytes);
     if (!shard) return true;
-    return visit({read_u32(key.substr(1)), std::string(key.substr(kBucketKeyBytes, kBlockIdBytes)), *shard}, key,
-                 value);
+    return visit({TableId::from_number(read_u32(key.substr(1))),
+                  std::string(key.substr(kBucketKeyBytes, kBlockIdBytes)), *shard},
+                 key, value);
   });
 }
 
@@ -118,7 +119,7 @@ void Tally::add(const Tally& more, int times) {
 }
 
 void count_entry(Tallies& tallies, const BlockName& block, const BlockEntry& entry, int times) {
-  auto& tally = tallies[{block.arc, bucket_of(block.id), entry.disk, entry.damaged, block.shard}];
+  auto& tally = tallies[{block.table, bucket_of(block.id), entry.disk, entry.damaged, block.shard}];
   tally.add(Tally::of(block, entry.length), times);
 }
 
@@ -207,15 +208,15 @@ Batch IndexEdit::take() {
 
 namespace block_index {
 
-std::string start_of(std::uint32_t arc, Bucket bucket) {
+std::string start_of(TableId table, Bucket bucket) {
   std::string position;
-  append_u32(position, arc + bucket / kBuckets);
+  append_u32(position, table.number() + bucket / kBuckets);
   position.push_back(static_cast<char>(bucket % kBuckets));
   return position;
 }
 
 std::string position_of(const BlockName& block) {
-  auto position = start_of(block.arc, bucket_of(block.id)) + block.id;
+  auto position = start_of(block.table, bucket_of(block.id)) + block.id;
   append_shard(position, block.shard);
   return position;
 }
@@ -263,11 +264,11 @@ void scan_quarantine(const RecordView& view, std::string_view after, const std::
   });
 }
 
-std::vector<BlockName> quarantined_shards(const RecordView& view, std::uint32_t arc, const std::string& id) {
+std::vector<BlockName> quarantined_shards(const RecordView& view, TableId table, const std::string& id) {
   std::vector<BlockName> names;
-  const auto first = index_key(kQuarantineLetter, {arc, id});
+  const auto first = index_key(kQuarantineLetter, {table, id});
   view.scan(first, first + '\xff', [&](std::string_view key, std::string_view) {
-    if (const auto shard = shard_in(key, first.size())) names.push_back({arc, id, *shard});
+    if (const auto shard = shard_in(key, first.size())) names.push_back({table, id, *shard});
     return true;
   });
   return names;
@@ -284,7 +285,8 @@ std::optional<Tallies> load_tallies(const RecordView& view) {
           is_sound = tally && shard;
           if (!tally || !shard) return false;
           tallies.emplace_hint(tallies.end(),
-                               TallyKey{read_u32(key.substr(1)), static_cast<unsigned char>(key[kBucketKeyBytes - 1]),
+                               TallyKey{TableId::from_number(read_u32(key.substr(1))),
+                                        static_cast<unsigned char>(key[kBucketKeyBytes - 1]),
                                         read_u16(key.substr(kBucketKeyBytes)), key[kBucketKeyBytes + 2] != 0, *shard},
                                *tally);
           return true;

@@ -37,7 +37,7 @@ struct Quarantined {
 };
 
 struct TallyKey {
-  std::uint32_t arc = 0;
+  TableId table = {};
   Bucket bucket = 0;
   DiskNumber disk = 0;
   bool damaged = false;
@@ -61,6 +61,11 @@ struct Tally {
   }
   friend bool operator==(const Tally&, const Tally&) = default;
 };
+
+/// Small blocks stay with the records on the first disk. A few files among many of those go unnoticed.
+inline bool has_files(const TallyKey& key, const Tally& tally) {
+  return key.disk != 0 || tally.bytes > tally.blocks * Disk::kSmallFileBytesMax;
+}
 
 using Tallies = std::map<TallyKey, Tally>;
 /// Adds an entry to its tally, or subtracts it if `times` is -1.
@@ -100,7 +105,7 @@ namespace block_index {
 /// The index is ordered by these positions. An empty one comes before all others. The shards of a block are adjacent.
 std::string position_of(const BlockName& block);
 /// This position comes before all blocks of the bucket. `bucket` may be kBuckets.
-std::string start_of(std::uint32_t arc, Bucket bucket);
+std::string start_of(TableId table, Bucket bucket);
 
 /// An entry that fails its checksum counts as absent, here and in scan().
 std::optional<BlockEntry> find(const RecordView& view, const BlockName& block);
@@ -116,7 +121,7 @@ void scan_unconfirmed(const RecordView& view, std::string_view after, const std:
 void scan_tombstones(const RecordView& view, std::string_view after,
                      const std::function<bool(BlockName, std::int64_t at)>& visit);
 void scan_quarantine(const RecordView& view, std::string_view after, const std::function<bool(Quarantined)>& visit);
-std::vector<BlockName> quarantined_shards(const RecordView& view, std::uint32_t arc, const std::string& id);
+std::vector<BlockName> quarantined_shards(const RecordView& view, TableId table, const std::string& id);
 
 /// Returns nothing if the index has to be rebuilt from the files: an earlier version may have changed them, or a tally
 /// has failed its checksum.

@@ -18,7 +18,7 @@ Result<std::shared_ptr<const BlockHeader>> decode_header(const BlockName& name, 
   if (header.length == length) return std::make_shared<const BlockHeader>(std::move(header));
   return {Errc::corrupt,
           fmt::format("block {} of arc {}, file {}: its header says {} bytes, but the block index says {}",
-                      hex(name.id), name.arc, name.file(), header.length, length)};
+                      hex(name.id), name.table, name.file(), header.length, length)};
 }
 
 }  // namespace
@@ -46,13 +46,13 @@ awaitable<Result<BlockReader::Raw>> BlockReader::read_pieces(Volume& volume, Blo
     co_return Raw{std::move(header), beginning.slice(header_bytes + range.begin, range.end - range.begin)};
   }
   auto reading = volume.read_file(name.file(), header_bytes + range.begin, range.end - range.begin);
-  const auto* known = headers_.find({name.arc, name.id, name.shard.number()});
+  const auto* known = headers_.find({name.table, name.id, name.shard.number()});
   auto header = known != nullptr ? *known : nullptr;
   if (!header) {
     const auto changes = changes_;
     CO_TRY(const auto beginning, co_await volume.read_file(name.file(), 0, header_bytes));
     CO_TRY(header, decode_header(name, block_length, beginning));
-    if (changes == changes_) headers_.put({name.arc, name.id, name.shard.number()}, header, header_bytes);
+    if (changes == changes_) headers_.put({name.table, name.id, name.shard.number()}, header, header_bytes);
   }
   CO_TRY(auto data, co_await std::move(reading));
   co_return Raw{std::move(header), std::move(data)};
@@ -60,7 +60,7 @@ awaitable<Result<BlockReader::Raw>> BlockReader::read_pieces(Volume& volume, Blo
 
 void BlockReader::forget(const BlockName& name) {
   ++changes_;
-  headers_.erase({name.arc, name.id, name.shard.number()});
+  headers_.erase({name.table, name.id, name.shard.number()});
 }
 
 }  // namespace chordfs

@@ -32,7 +32,7 @@ class BlockReader {
 
   std::uint64_t changes_ = 0;
   /// With these, a read in the middle of a block opens its file once, not twice.
-  Lru<std::tuple<std::uint32_t, std::string, std::uint16_t>, Header> headers_{kHeaderBytesMax};
+  Lru<std::tuple<TableId, std::string, std::uint16_t>, Header> headers_{kHeaderBytesMax};
 };
 
 }  // namespace chordfs

@@ -7,6 +7,37 @@
 
 namespace chordfs {
 
+namespace {
+
+struct Totals {
+  void add(const TallyKey& key, const Tally& tally, bool is_held) {
+    (is_held ? blocks : missing) += tally.blocks;
+    if (!is_held) return;
+    bytes += tally.bytes;
+    if (key.shard.is_fragment()) fragments[key.shard.layout] += tally.bytes;
+    for (std::size_t k = 0; k < codable.size(); ++k) codable.at(k) += tally.codable_bytes(k);
+  }
+
+  template <class Message>
+  void write(Message& to) const {
+    to.set_blocks(blocks);
+    to.set_bytes(bytes);
+    to.set_missing(missing);
+    to.mutable_codable_bytes()->Add(codable.begin(), codable.end());
+    for (const auto& [layout, coded] : fragments) {
+      auto& row = *to.add_fragments();
+      row.set_layout(layout.number());
+      row.set_bytes(coded);
+    }
+  }
+
+  std::uint64_t blocks = 0, bytes = 0, missing = 0, misplaced_bytes = 0;
+  std::map<Layout, std::uint64_t> fragments;
+  std::array<std::uint64_t, kDataFragmentsMax + 1> codable{};
+};
+
+}  // namespace
+
 BlockStore::BlockStore(Runtime& runtime, Disk& disk)
     : runtime_(runtime),
       disk_(disk),
@@ -59,7 +90,7 @@ awaitable<Result<void>> BlockStore::trust_index() {
 }
 
 void BlockStore::disks_changed() {
-  for (const auto arc : arcs()) changed_(arc);
+  for (const auto table : tables()) changed_(table);
 }
 
 // ---- Tallies ----
@@ -87,8 +118,10 @@ void BlockStore::count(const Tallies& changes) {
     const auto tally = tallies_.try_emplace(tallies_.end(), key);
     tally->second.add(change);
     if (tally->second == Tally()) tallies_.erase(tally);
-    if (auto* disk = disks_.find(key.disk); disk != nullptr)
-      (key.damaged ? disk->contents().damaged : disk->contents().sound).add(change);
+    auto* disk = disks_.find(key.disk);
+    if (disk == nullptr) continue;
+    (key.damaged ? disk->contents().damaged : disk->contents().sound).add(change);
+    disk->contents().bytes_of_class.at(class_of(key.table)) += change.bytes;
   }
 }
 
@@ -111,38 +144,46 @@ BlockStore::Usage BlockStore::usage_of(TallyKey from, TallyKey to) const {
   return usage;
 }
 
-Buckets BlockStore::buckets(ArcNumber arc) const {
+Buckets BlockStore::buckets(TableId table) const {
   Buckets buckets;
-  for (auto at = tallies_.lower_bound({arc}); at != tallies_.end() && at->first.arc == arc; ++at)
+  for (auto at = tallies_.lower_bound({table}); at != tallies_.end() && at->first.table == table; ++at)
     buckets.set(at->first.bucket);
   return buckets;
 }
 
-std::vector<ArcNumber> BlockStore::arcs() const {
-  std::vector<ArcNumber> arcs;
-  for (auto at = tallies_.begin(); at != tallies_.end(); at = tallies_.lower_bound({arcs.back() + 1}))
-    arcs.push_back(at->first.arc);
-  return arcs;
+std::vector<TableId> BlockStore::tables() const {
+  std::vector<TableId> tables;
+  for (auto at = tallies_.begin(); at != tallies_.end(); at = tallies_.lower_bound({tables.back().next()}))
+    tables.push_back(at->first.table);
+  return tables;
+}
+
+ClassNumber BlockStore::count_classes() const {
+  const auto stored = tallies_.empty() ? kDefaultClass : class_of(tallies_.rbegin()->first.table);
+  return std::max(chordfs::count_classes(disks_.classes()), stored + 1);
+}
+
+bool BlockStore::is_misplaced(const TallyKey& key, const Tally& tally) const {
+  const auto tag = disks_.tag_of(key.table);
+  const auto* disk = tag.empty() ? nullptr : disks_.find(key.disk);
+  return disk != nullptr && disk->tag() != tag && has_files(key, tally);
 }
 
 void BlockStore::add_status(wire::BlockStatus& status) const {
-  std::map<Layout, std::uint64_t> fragments;
-  std::array<std::uint64_t, kDataFragmentsMax + 1> codable{};
+  Totals all;
+  std::vector<Totals> classes(count_classes() > 1 ? count_classes() : 0);
   for (const auto& [key, tally] : tallies_) {
-    if (!is_held(key.disk, key.damaged)) {
-      status.set_missing(status.missing() + tally.blocks);
-      continue;
-    }
-    status.set_blocks(status.blocks() + tally.blocks);
-    status.set_bytes(status.bytes() + tally.bytes);
-    if (key.shard.is_fragment()) fragments[key.shard.layout] += tally.bytes;
-    for (std::size_t k = 0; k < codable.size(); ++k) codable.at(k) += tally.codable_bytes(k);
+    const bool is_here = is_held(key.disk, key.damaged);
+    all.add(key, tally, is_here);
+    if (classes.empty()) continue;
+    auto& own = classes.at(class_of(key.table));
+    own.add(key, tally, is_here);
+    own.misplaced_bytes += is_here && is_misplaced(key, tally) ? tally.bytes : 0;
   }
-  status.mutable_codable_bytes()->Add(codable.begin(), codable.end());
-  for (const auto& [layout, bytes] : fragments) {
-    auto& row = *status.add_fragments();
-    row.set_layout(layout.number());
-    row.set_bytes(bytes);
+  all.write(status);
+  for (const auto& one : classes) {
+    one.write(*status.add_usage());
+    status.mutable_usage()->rbegin()->set_misplaced_bytes(one.misplaced_bytes);
   }
   status.set_weight(disks_.capacity());
   disks_.add_status(status);
@@ -150,16 +191,17 @@ void BlockStore::add_status(wire::BlockStatus& status) const {
 
 // ---- Entries ----
 
-std::vector<BlockName> BlockStore::possible_shards(ArcNumber arc, const std::string& id) const {
-  std::vector<BlockName> names{{arc, id}};
-  for (auto [at, end] = tallies(arc, bucket_of(id)); at != end; ++at)
-    if (std::ranges::count(names, at->first.shard, &BlockName::shard) == 0) names.push_back({arc, id, at->first.shard});
+std::vector<BlockName> BlockStore::possible_shards(TableId table, const std::string& id) const {
+  std::vector<BlockName> names{{table, id}};
+  for (auto [at, end] = tallies(table, bucket_of(id)); at != end; ++at)
+    if (std::ranges::count(names, at->first.shard, &BlockName::shard) == 0)
+      names.push_back({table, id, at->first.shard});
   return names;
 }
 
-awaitable<Result<std::vector<BlockStore::Listed>>> BlockStore::inventory(ArcNumber arc, std::string id) {
+awaitable<Result<std::vector<BlockStore::Listed>>> BlockStore::inventory(TableId table, std::string id) {
   std::vector<Listed> found;
-  for (auto& name : possible_shards(arc, id)) {
+  for (auto& name : possible_shards(table, id)) {
     CO_TRY(const auto entry, co_await find(name));
     if (entry) found.push_back({std::move(name), *entry, is_held(entry->disk, entry->damaged)});
   }
@@ -180,8 +222,8 @@ awaitable<Result<std::optional<BlockEntry>>> BlockStore::find(BlockName name) {
   co_return *entry;
 }
 
-awaitable<Result<bool>> BlockStore::holds(ArcNumber arc, std::string id) {
-  CO_TRY(const auto entry, co_await find({arc, std::move(id)}));
+awaitable<Result<bool>> BlockStore::holds(TableId table, std::string id) {
+  CO_TRY(const auto entry, co_await find({table, std::move(id)}));
   co_return entry&& is_held(entry->disk, entry->damaged);
 }
 
@@ -215,17 +257,17 @@ bool add_entries(const RecordView& view, std::string_view after, std::string_vie
 
 }  // namespace
 
-awaitable<Result<BlockStore::Page>> BlockStore::list(ArcNumber arc, Buckets buckets, std::string after,
+awaitable<Result<BlockStore::Page>> BlockStore::list(TableId table, Buckets buckets, std::string after,
                                                      std::size_t limit) {
   ++runtime_.counts().of("listings of buckets");
   std::string first;
-  append_u32(first, arc);
+  append_u32(first, table.number());
   return read_page(
-      [=, first = first + after, buckets = buckets & this->buckets(arc)](const RecordView& view, Page& page) {
+      [=, first = first + after, buckets = buckets & this->buckets(table)](const RecordView& view, Page& page) {
         for (Bucket bucket = 0; bucket < kBuckets; ++bucket) {
           if (!buckets[bucket]) continue;
-          const auto from = std::max(first, block_index::start_of(arc, bucket));
-          if (!add_entries(view, from, block_index::start_of(arc, bucket + 1), limit, page)) return;
+          const auto from = std::max(first, block_index::start_of(table, bucket));
+          if (!add_entries(view, from, block_index::start_of(table, bucket + 1), limit, page)) return;
         }
       });
 }
@@ -236,11 +278,11 @@ awaitable<Result<BlockStore::Page>> BlockStore::list_all(std::string after, std:
   });
 }
 
-awaitable<Result<std::vector<std::string>>> BlockStore::with_tombstones(ArcNumber arc, std::vector<std::string> ids) {
+awaitable<Result<std::vector<std::string>>> BlockStore::with_tombstones(TableId table, std::vector<std::string> ids) {
   const auto left = std::make_shared<std::vector<std::string>>(std::move(ids));
   if (!left->empty())
-    CO_TRY_VOID(co_await disk_.read([arc, left](const RecordView& view) {
-      std::erase_if(*left, [&](const std::string& id) { return !block_index::has_tombstone(view, {arc, id}); });
+    CO_TRY_VOID(co_await disk_.read([table, left](const RecordView& view) {
+      std::erase_if(*left, [&](const std::string& id) { return !block_index::has_tombstone(view, {table, id}); });
     }));
   co_return std::move(*left);
 }

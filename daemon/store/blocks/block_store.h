@@ -69,8 +69,8 @@ class BlockStore {
   awaitable<void> stop();
   /// Call this once no earlier version can open the data directory. Until then each start rebuilds the index.
   awaitable<Result<void>> trust_index();
-  /// `call` hears of an arc in which blocks went missing or came back, other than by put() and erase().
-  void on_change(std::function<void(ArcNumber)> call) { changed_ = std::move(call); }
+  /// `call` hears of a table in which blocks went missing or came back, other than by put() and erase().
+  void on_change(std::function<void(TableId)> call) { changed_ = std::move(call); }
 
   /// `call` hears that the index cannot be written. The records take no write after that, until they are opened again.
   void on_fatal(std::function<void(Error)> call) { fatal_ = std::move(call); }
@@ -81,7 +81,7 @@ class BlockStore {
 
   /// The block is durable when this returns. A block is written once: only a damaged shard is replaced. Only a repair
   /// may use the space that is kept for repairs. corrupt: the bytes do not match their checksum. exists: another block
-  /// has this identifier.
+  /// has this identifier. busy: the node has not heard of its class yet.
   awaitable<Result<void>> put(BlockName name, Part shard, Priority priority);
   /// no_block: it is not here. After corrupt it counts as damaged, until all of it is read without an error.
   awaitable<Result<Part>> get(BlockName name, std::uint32_t offset, std::uint32_t length, Priority priority);
@@ -89,17 +89,17 @@ class BlockStore {
   awaitable<Result<Part>> get(BlockName name, std::optional<BlockEntry> entry, std::uint32_t offset,
                               std::uint32_t length, Priority priority);
   /// These two do the same with a replica.
-  awaitable<Result<void>> put(ArcNumber arc, std::string id, Bytes contents, std::uint32_t crc,
+  awaitable<Result<void>> put(TableId table, std::string id, Bytes contents, std::uint32_t crc,
                               Priority priority = Priority::user) {
-    return put({arc, std::move(id)}, Part::whole(std::move(contents), crc), priority);
+    return put({table, std::move(id)}, Part::whole(std::move(contents), crc), priority);
   }
-  awaitable<Result<Part>> get(ArcNumber arc, std::string id, std::uint32_t offset, std::uint32_t length,
+  awaitable<Result<Part>> get(TableId table, std::string id, std::uint32_t offset, std::uint32_t length,
                               Priority priority = Priority::user) {
-    return get({arc, std::move(id)}, offset, length, priority);
+    return get({table, std::move(id)}, offset, length, priority);
   }
   /// The entries of all their shards are durably gone when this returns. Absent blocks are no error.
   enum class Tombstone : std::uint8_t { no, yes };
-  awaitable<Result<void>> erase(ArcNumber arc, std::vector<std::string> ids, Tombstone tombstone = Tombstone::no,
+  awaitable<Result<void>> erase(TableId table, std::vector<std::string> ids, Tombstone tombstone = Tombstone::no,
                                 Disposal disposal = Disposal::erase);
   awaitable<Result<void>> erase_shards(std::vector<BlockName> names) {
     return to_the_end(remove(std::move(names), Tombstone::no, Disposal::erase));
@@ -114,19 +114,19 @@ class BlockStore {
 
   awaitable<Result<std::optional<BlockEntry>>> find(BlockName name);
   /// Returns the name of the block's replica, and of each fragment that this node has of any block of its bucket.
-  std::vector<BlockName> possible_shards(ArcNumber arc, const std::string& id) const;
+  std::vector<BlockName> possible_shards(TableId table, const std::string& id) const;
   /// Returns those of them that have an entry.
-  awaitable<Result<std::vector<Listed>>> inventory(ArcNumber arc, std::string id);
+  awaitable<Result<std::vector<Listed>>> inventory(TableId table, std::string id);
   /// Returns false if the shard's header is gone or corrupt. An I/O error may pass.
   awaitable<Result<bool>> may_be_partly_readable(BlockName name);
-  awaitable<Result<bool>> holds(ArcNumber arc, std::string id);
+  awaitable<Result<bool>> holds(TableId table, std::string id);
   /// Lists some buckets from the position `after` (position_in_arc) on. A block that is being changed counts as
   /// missing, so whatever is listed as held is durable. A page has all shards of its last block.
-  awaitable<Result<Page>> list(ArcNumber arc, Buckets buckets, std::string after = {}, std::size_t limit = kPageMax);
-  /// Lists all arcs from the position `after` (block_index::position_of) on.
+  awaitable<Result<Page>> list(TableId table, Buckets buckets, std::string after = {}, std::size_t limit = kPageMax);
+  /// Lists all tables from the position `after` (block_index::position_of) on.
   awaitable<Result<Page>> list_all(std::string after, std::size_t limit);
   /// Returns those of the blocks that have a tombstone on the disk.
-  awaitable<Result<std::vector<std::string>>> with_tombstones(ArcNumber arc, std::vector<std::string> ids);
+  awaitable<Result<std::vector<std::string>>> with_tombstones(TableId table, std::vector<std::string> ids);
   /// Changes marks and tombstones without a sync. `change` runs on another thread.
   awaitable<Result<void>> annotate(std::function<void(IndexEdit&)> change) { return edit(std::move(change), Sync::no); }
 
@@ -134,22 +134,26 @@ class BlockStore {
   void set_quarantine_time(Duration time);
   /// Lists from the position `after` (block_index::position_of) on. The page after the last is empty.
   awaitable<Result<std::vector<Quarantined>>> list_quarantine(std::string after);
-  awaitable<Result<std::vector<BlockName>>> quarantined_shards(ArcNumber arc, std::vector<std::string> ids);
+  awaitable<Result<std::vector<BlockName>>> quarantined_shards(TableId table, std::vector<std::string> ids);
   /// Removes the blocks' tombstones, and takes their shards out of the quarantine.
-  awaitable<Result<void>> restore(ArcNumber arc, std::vector<std::string> ids);
+  awaitable<Result<void>> restore(TableId table, std::vector<std::string> ids);
 
-  Usage usage(ArcNumber arc, Bucket bucket) const { return usage_of({arc, bucket}, {arc, bucket + 1}); }
-  Usage usage(ArcNumber arc) const { return usage_of({arc}, {arc + 1}); }
-  Usage usage() const { return usage_of({}, {~ArcNumber{0}}); }
+  Usage usage(TableId table, Bucket bucket) const { return usage_of({table, bucket}, {table, bucket + 1}); }
+  Usage usage(TableId table) const { return usage_of({table}, {table.next()}); }
+  Usage usage() const { return usage_of({}, {TableId::from_number(~0U)}); }
   /// These two count what is held and what is missing.
-  Buckets buckets(ArcNumber arc) const;
-  std::vector<ArcNumber> arcs() const;
+  Buckets buckets(TableId table) const;
+  std::vector<TableId> tables() const;
   const Tallies& tallies() const { return tallies_; }
-  std::pair<Tallies::const_iterator, Tallies::const_iterator> tallies(ArcNumber arc, Bucket bucket) const {
-    return {tallies_.lower_bound({arc, bucket}), tallies_.lower_bound({arc, bucket + 1})};
+  std::pair<Tallies::const_iterator, Tallies::const_iterator> tallies(TableId table, Bucket bucket) const {
+    return {tallies_.lower_bound({table, bucket}), tallies_.lower_bound({table, bucket + 1})};
   }
   bool is_held(DiskNumber disk, bool damaged) const;
-  /// Adds how much is stored, and in which layouts.
+  /// Returns one more than the highest class that is known or has blocks here.
+  ClassNumber count_classes() const;
+  /// Returns true if the blocks are files on a disk that has another tag than their class.
+  bool is_misplaced(const TallyKey& key, const Tally& tally) const;
+  /// Adds how much is stored, in which classes and in which layouts.
   void add_status(wire::BlockStatus& status) const;
 
   Disk& records() { return disk_; }
@@ -173,7 +177,7 @@ class BlockStore {
   Usage usage_of(TallyKey from, TallyKey to) const;
   void disks_changed();
 
-  std::vector<BlockDisk*> targets(const BlockName& name, std::size_t length) const;
+  std::vector<BlockDisk*> targets(const BlockName& name, std::size_t length, Priority priority) const;
   /// Returns true if these very bytes are held. The caller has the lock. Errors: exists.
   awaitable<Result<bool>> is_written(BlockName name, BlockHeader header, Priority priority);
   awaitable<Result<void>> write(BlockName name, Bytes contents, BlockHeader header, Priority priority);
@@ -228,7 +232,7 @@ class BlockStore {
   Signal quarantine_filled_;
   Signal unlocked_;
   Traffic traffic_;
-  std::function<void(ArcNumber)> changed_ = [](ArcNumber) {};
+  std::function<void(TableId)> changed_ = [](TableId) {};
   std::function<void(Error)> fatal_;
   TaskGroup tasks_;
 };

@@ -67,6 +67,7 @@ awaitable<Result<void>> BlockStore::to_the_end(awaitable<Result<void>> change) {
 
 awaitable<Result<void>> BlockStore::put(BlockName name, Part shard, Priority priority) {
   CO_TRY_VOID(check_id(name.id));
+  CO_TRY_VOID(disks_.check_known(name.table));
   Result<BlockHeader> checked;
   co_await IoThreads::compute(shard.bytes.size(), [&] { checked = BlockHeader::of(name, shard); });
   CO_TRY(auto header, std::move(checked));
@@ -84,15 +85,15 @@ awaitable<Result<void>> BlockStore::put(BlockName name, Part shard, Priority pri
 }
 
 /// A bucket stays on one disk, which keeps the combinations of failed disks few that lose data.
-std::vector<BlockDisk*> BlockStore::targets(const BlockName& name, std::size_t length) const {
+std::vector<BlockDisk*> BlockStore::targets(const BlockName& name, std::size_t length, Priority priority) const {
   if (is_small(length)) return {&disks_.first()};
-  auto disks = disks_.targets();
+  auto disks = disks_.targets(disks_.tag_of(name.table), purpose_of(priority));
   if (disks.size() < 2) return disks;
   const auto bytes_on = [&](const BlockDisk* disk) {
-    const auto tally = tallies_.find({name.arc, bucket_of(name.id), disk->number(), false, name.shard});
-    const bool has_files =
+    const auto tally = tallies_.find({name.table, bucket_of(name.id), disk->number(), false, name.shard});
+    const bool is_home =
         tally != tallies_.end() && !is_small(tally->second.bytes / std::max<std::uint64_t>(tally->second.blocks, 1));
-    return has_files ? tally->second.bytes : 0;
+    return is_home ? tally->second.bytes : 0;
   };
   const auto home = std::ranges::max_element(disks, {}, bytes_on);
   std::rotate(disks.begin(), home, home + 1);
@@ -111,7 +112,7 @@ awaitable<Result<bool>> BlockStore::is_written(BlockName name, BlockHeader heade
   if (stored->block_length != header.block_length || stored->block_crc != header.block_crc)
     co_return Error{Errc::exists,
                     fmt::format("block {} of arc {} is already stored with different contents, which are kept",
-                                hex(name.id), name.arc)};
+                                hex(name.id), name.table)};
   // A parity fragment of the right block may still have been computed wrongly.
   co_return is_sound&& is_held(entry->disk, entry->damaged) && stored->checksum() == header.crc;
 }
@@ -124,7 +125,7 @@ awaitable<Result<void>> BlockStore::write(BlockName name, Bytes contents, BlockH
     co_return Result<void>();
   }
   Result<void> written = Error{Errc::disk_full, "no disk of this node can store more blocks"};
-  for (auto* disk : targets(name, contents.size())) {
+  for (auto* disk : targets(name, contents.size(), priority)) {
     written = co_await write_to(*disk, name, contents, header, priority);
     if (written.code() != Errc::disk_full && !(written.code() == Errc::io_error && disk->failure())) break;
   }
@@ -183,19 +184,19 @@ awaitable<Result<void>> BlockStore::move(BlockName name, DiskNumber to, Priority
 
 // ---- Erasing ----
 
-awaitable<Result<void>> BlockStore::erase(ArcNumber arc, std::vector<std::string> ids, Tombstone tombstone,
+awaitable<Result<void>> BlockStore::erase(TableId table, std::vector<std::string> ids, Tombstone tombstone,
                                           Disposal disposal) {
   std::vector<BlockName> names;
   for (const auto& id : ids) {
     CO_TRY_VOID(check_id(id));
-    std::ranges::move(possible_shards(arc, id), std::back_inserter(names));
+    std::ranges::move(possible_shards(table, id), std::back_inserter(names));
   }
   if (names.empty()) co_return Result<void>();
   if (quarantine_time_.value_or(0s) == 0s) disposal = Disposal::erase;
   CO_TRY_VOID(co_await to_the_end(remove(std::move(names), tombstone, disposal)));
   if (disposal == Disposal::quarantine) co_return Result<void>();
   // Garbage collection may have found the blocks of a removed file before its outbox.
-  CO_TRY(auto kept, co_await quarantined_shards(arc, std::move(ids)));
+  CO_TRY(auto kept, co_await quarantined_shards(table, std::move(ids)));
   if (kept.empty()) co_return Result<void>();
   co_return co_await to_the_end(purge(std::move(kept)));
 }
@@ -322,7 +323,7 @@ awaitable<Result<BlockStore::Part>> BlockStore::get(BlockName name, std::optiona
     CO_TRY(entry, co_await find(name));
     if (entry && !is_held(entry->disk, entry->damaged)) co_return part;
   }
-  co_return Error{Errc::no_block, fmt::format("this node does not have block {} of arc {}", hex(name.id), name.arc)};
+  co_return Error{Errc::no_block, fmt::format("this node does not have block {} of arc {}", hex(name.id), name.table)};
 }
 
 awaitable<Result<bool>> BlockStore::may_be_partly_readable(BlockName name) {
@@ -346,12 +347,12 @@ awaitable<Result<void>> BlockStore::update_mark(BlockName name) {
     const auto whole = co_await reader_.read(disk, name, entry->length, 0, entry->length);
     if (entry->damaged) {
       if (!whole) co_return Result<void>();
-      spdlog::info("block {} of arc {} can be read again, and no longer counts as damaged", hex(name.id), name.arc);
+      spdlog::info("block {} of arc {} can be read again, and no longer counts as damaged", hex(name.id), name.table);
     } else {
       // The blocks of an unmounted disk are not damaged: they come back with it.
       if (!is_unreadable(whole.code()) || !co_await disk.space()) co_return Result<void>();
       spdlog::error("block {} of arc {} is damaged or missing, and will be fetched from another node: {}", hex(name.id),
-                    name.arc, whole.error().text());
+                    name.table, whole.error().text());
     }
     entry->damaged = !whole;
     CO_TRY_VOID(co_await edit(
@@ -361,7 +362,7 @@ awaitable<Result<void>> BlockStore::update_mark(BlockName name) {
         },
         Sync::no));
   }
-  changed_(name.arc);
+  changed_(name.table);
   co_return Result<void>();
 }
 
@@ -411,13 +412,13 @@ awaitable<Result<bool>> BlockStore::is_on_other_disk(BlockName name, DiskNumber 
 awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockName> names,
                                           std::shared_ptr<std::size_t> entered) {
   auto& disk = *disks_.find(number);
-  std::set<ArcNumber> arcs;
+  std::set<TableId> tables;
   {
     const auto locked = co_await lock(names);
     std::vector<std::string> files;
     for (const auto& name : names) {
       files.push_back(name.file());
-      arcs.insert(name.arc);
+      tables.insert(name.table);
     }
     CO_TRY(auto sizes, co_await disk.sizes_of(std::move(files)));
     std::vector<bool> is_duplicate(names.size());
@@ -448,7 +449,7 @@ awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockNa
     // A disk that is read-only keeps them.
     for (auto& file : *surplus) std::ignore = co_await disk.erase_file(std::move(file));
   }
-  for (const auto arc : arcs) changed_(arc);
+  for (const auto table : tables) changed_(table);
   co_return Result<void>();
 }
 

@@ -56,23 +56,23 @@ awaitable<Result<std::vector<Quarantined>>> BlockStore::list_quarantine(std::str
   co_return std::move(*page);
 }
 
-awaitable<Result<std::vector<BlockName>>> BlockStore::quarantined_shards(ArcNumber arc, std::vector<std::string> ids) {
+awaitable<Result<std::vector<BlockName>>> BlockStore::quarantined_shards(TableId table, std::vector<std::string> ids) {
   const auto names = std::make_shared<std::vector<BlockName>>();
   if (quarantined_ > 0)
-    CO_TRY_VOID(co_await disk_.read([names, arc, ids = std::set(ids.begin(), ids.end())](const RecordView& view) {
+    CO_TRY_VOID(co_await disk_.read([names, table, ids = std::set(ids.begin(), ids.end())](const RecordView& view) {
       for (const auto& id : ids)
-        std::ranges::move(block_index::quarantined_shards(view, arc, id), std::back_inserter(*names));
+        std::ranges::move(block_index::quarantined_shards(view, table, id), std::back_inserter(*names));
     }));
   co_return std::move(*names);
 }
 
 // ---- Restoring ----
 
-awaitable<Result<void>> BlockStore::restore(ArcNumber arc, std::vector<std::string> ids) {
-  CO_TRY_VOID(co_await annotate([arc, ids](IndexEdit& index) {
-    for (const auto& id : ids) index.set_tombstone({arc, id}, std::nullopt);
+awaitable<Result<void>> BlockStore::restore(TableId table, std::vector<std::string> ids) {
+  CO_TRY_VOID(co_await annotate([table, ids](IndexEdit& index) {
+    for (const auto& id : ids) index.set_tombstone({table, id}, std::nullopt);
   }));
-  CO_TRY(const auto names, co_await quarantined_shards(arc, std::move(ids)));
+  CO_TRY(const auto names, co_await quarantined_shards(table, std::move(ids)));
   if (!names.empty()) CO_TRY_VOID(co_await to_the_end(readmit(names)));
   co_return Result<void>();
 }
@@ -91,10 +91,10 @@ awaitable<Result<void>> BlockStore::readmit(std::vector<BlockName> names) {
     CO_TRY_VOID(co_await edit(change, Sync::yes));
   }
   spdlog::warn("arc {}: restored {} blocks from the quarantine, because files refer to them: run chordfs verify",
-               names.front().arc, names.size());
+               names.front().table, names.size());
   // The scrub has not read these files, and a crash may have interrupted their purge.
   for (const auto& name : names) std::ignore = co_await update_mark(name);
-  changed_(names.front().arc);
+  changed_(names.front().table);
   co_return Result<void>();
 }
 

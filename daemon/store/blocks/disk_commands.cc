@@ -1,4 +1,4 @@
-// This part of Disks adds, adopts, drains and forgets disks.
+// This part of Disks adds, adopts, tags, drains and forgets disks.
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
@@ -9,9 +9,13 @@
 
 namespace chordfs {
 
+static Error no_such_disk(const std::string& path) {
+  return {Errc::not_found, path + " is not a disk of this node: see chordfs disk ls"};
+}
+
 Result<BlockDisk*> Disks::further_disk(const std::string& path) const {
   auto* disk = with_path(path);
-  if (disk == nullptr) return {Errc::not_found, path + " is not a disk of this node: see chordfs disk ls"};
+  if (disk == nullptr) return no_such_disk(path);
   if (disk->number() == 0)
     return {
         Errc::not_permitted,
@@ -167,7 +171,7 @@ bool Disks::is_adopting() const {
 awaitable<void> Disks::write_owner() {
   const auto turn = co_await one_command_.acquire();
   for (auto* disk : all())
-    if (disk->number() != 0 && !disk->failure()) co_await disk->write_owner(owner_);
+    if (disk->number() != 0 && !disk->failure()) std::ignore = co_await disk->write_owner(owner_);
 }
 
 bool Disks::is_indexing() const {
@@ -183,7 +187,50 @@ std::string Disks::adopted_from() const {
   return node;
 }
 
-awaitable<Result<void>> Disks::drain(std::string path) {
+awaitable<Result<void>> Disks::set_tag(std::string path, std::string tag, Veto veto) {
+  CO_TRY_VOID(check_tag(tag));
+  const auto turn = co_await one_command_.acquire();
+  auto* disk = with_path(path);
+  if (disk == nullptr) co_return no_such_disk(path);
+  const auto before = disk->record().tag();
+  disk->record().mutable_tag()->set_name(tag);
+  disk->record().mutable_tag()->set_is_guess(false);
+  auto done = veto ? veto() : Result<void>();
+  if (done) done = co_await save();
+  if (!done) {
+    *disk->record().mutable_tag() = before;
+    co_return done;
+  }
+  spdlog::info("the disk {} has the tag {} now", printable(path), tag);
+  // A failed disk gets its marker when it is back.
+  co_return disk->number() == 0 || disk->failure() ? done : co_await disk->write_owner(owner_);
+}
+
+/// Blocks of a class that has no other disk here move to other nodes.
+Result<void> Disks::check_space_to_drain() const {
+  std::map<std::string_view, std::uint64_t> needed;
+  for (const auto* disk : all()) {
+    if (disk->record().use() != wire::DiskRecord::DRAINING) continue;
+    for (ClassNumber number = 0; number < kClassesMax; ++number) {
+      const auto tag = class_tag(classes_, number);
+      const auto bytes = disk->contents().bytes_of_class.at(number);
+      if (tag.empty() || has_disk_for(tag)) needed[{}] += bytes;
+      if (!tag.empty() && has_disk_for(tag)) needed[tag] += bytes;
+    }
+  }
+  for (const auto& [tag, bytes] : needed) {
+    std::uint64_t free = 0;
+    for (const auto* disk : all()) free += free_of(*disk, tag);
+    if (bytes > free)
+      return {
+          Errc::disk_full,
+          fmt::format("{} MiB would have to move, and the node's other {}{}disks have {} MiB free: add a disk first",
+                      bytes >> 20U, tag, tag.empty() ? "" : " ", free >> 20U)};
+  }
+  return {};
+}
+
+awaitable<Result<void>> Disks::drain(std::string path, Veto veto) {
   const auto turn = co_await one_command_.acquire();
   CO_TRY(auto* disk, further_disk(path));
   if (const auto& failure = disk->failure(); failure && !disk->is_readable())
@@ -192,18 +239,11 @@ awaitable<Result<void>> Disks::drain(std::string path) {
   const auto before = disk->record();
   disk->record().set_use(wire::DiskRecord::DRAINING);
   disk->record().clear_size();
-  std::uint64_t needed = 0, free = 0;
-  for (const auto* other : all()) {
-    if (other->record().use() == wire::DiskRecord::DRAINING)
-      needed += other->stored().bytes + other->contents().damaged.bytes;
-    free += free_of(*other);
-  }
-  if (needed > free) {
+  auto allowed = check_space_to_drain();
+  if (allowed && veto) allowed = veto();
+  if (!allowed) {
     disk->record() = before;
-    co_return Error{
-        Errc::disk_full,
-        fmt::format("{} MiB would have to move, and the node's other disks have {} MiB free: add a disk first",
-                    needed >> 20U, free >> 20U)};
+    co_return allowed;
   }
   co_return co_await save();
 }

@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "proto/base/bytes.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs {
 
@@ -24,7 +25,7 @@ std::optional<Uuid> uuid_after(std::string_view line, std::string_view label) {
   return Uuid::parse(bytes, uuid) ? std::optional(uuid) : std::nullopt;
 }
 
-constexpr std::string_view kDiskLabel = "ChordFS disk ";
+constexpr std::string_view kDiskLabel = "ChordFS disk ", kTagLabel = " tag ", kGuessLabel = " (guessed)";
 
 }  // namespace
 
@@ -35,6 +36,22 @@ DiskOwner DiskOwner::parse(std::string_view line) {
 
 std::string DiskOwner::text() const {
   return "ring " + ring.hex() + " node " + node.hex();
+}
+
+wire::DiskTag tag_in_marker(std::string_view line) {
+  wire::DiskTag tag;
+  const auto found = line.find(kTagLabel);
+  if (found == std::string_view::npos) return tag;
+  const auto rest = line.substr(found + kTagLabel.size()), name = rest.substr(0, rest.find(' '));
+  if (!check_tag(name)) return tag;
+  tag.set_name(std::string(name));
+  tag.set_is_guess(rest.ends_with(kGuessLabel));
+  return tag;
+}
+
+std::string owner_line(const DiskOwner& owner, const wire::DiskTag& tag) {
+  if (owner.ring.empty()) return {};
+  return owner.text().append(kTagLabel).append(tag.name()).append(tag.is_guess() ? kGuessLabel : "");
 }
 
 std::string marker_of(std::string_view identity) {

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "proto/id/id.h"
+#include "proto/wire/placement.pb.h"
 
 namespace chordfs {
 
@@ -18,6 +19,10 @@ struct DiskOwner {
 
   friend bool operator==(const DiskOwner&, const DiskOwner&) = default;
 };
+
+/// The disk's tag follows its owner on the second line, for a node that adopts it. The name is empty if there is none.
+wire::DiskTag tag_in_marker(std::string_view line);
+std::string owner_line(const DiskOwner& owner, const wire::DiskTag& tag);
 
 std::string marker_of(std::string_view identity);
 std::optional<Uuid> identity_in_marker(std::string_view marker);

@@ -20,6 +20,7 @@ namespace {
 constexpr std::string_view kDisksKey = "z";
 constexpr Duration kWatchSpaceEvery = 250ms, kLookForDiskEvery = 2s;
 constexpr std::uint64_t kQuarantineMarginMax = std::uint64_t{1} << 30;
+constexpr std::uint64_t kMetadataMarginMin = std::uint64_t{64} << 20;
 /// A sound hard disk stays below this, and gets its share of the blocks also beside an SSD.
 constexpr Duration kAvoidedSyncMin = 50ms;
 
@@ -83,6 +84,7 @@ awaitable<Result<std::vector<std::string>>> Disks::load(std::vector<std::string>
     if (!known.ParseFromArray(value.data(), static_cast<int>(value.size())))
       co_return Error{Errc::corrupt, "the node's list of disks is damaged"};
   }
+  if (known.has_first_tag()) *first().record().mutable_tag() = known.first_tag();
   std::set<std::string> remembered;
   for (const auto& record : known.disks()) {
     disks_[static_cast<DiskNumber>(record.number())] = make(record);
@@ -128,11 +130,12 @@ awaitable<Result<std::vector<std::string>>> Disks::load(std::vector<std::string>
     fresh.push_back(paths[i]);
   }
   std::erase_if(candidates_, [](const auto& one) { return !one.second->is_busy(); });
-  // The sizes must be known at a start without the disks. A node must also start on a disk that is full.
-  const bool has_new_sizes = std::ranges::any_of(known.disks(), [this](const auto& record) {
-    return record.size() == 0 && disks_.at(static_cast<DiskNumber>(record.number()))->record().size() != 0;
+  // Sizes and tags must be known at a start without the disks. A node must also start on a disk that is full.
+  const bool has_news = std::ranges::any_of(known.disks(), [this](const auto& record) {
+    const auto& now = disks_.at(static_cast<DiskNumber>(record.number()))->record();
+    return (record.size() == 0 && now.size() != 0) || record.has_tag() != now.has_tag();
   });
-  if (has_changed || has_new_sizes)
+  if (has_changed || has_news || !known.has_first_tag())
     if (const auto saved = co_await save(); !saved && has_changed) co_return saved.error();
   CO_TRY_VOID(co_await first().space());
   co_return fresh;
@@ -151,7 +154,7 @@ bool Disks::is_left_out(const std::string& path, const Result<VolumeProbe>& foun
 
 Result<void> Disks::set_owner(DiskOwner owner) {
   for (const auto* disk : all())
-    if (const auto& ring = disk->owner().ring; !ring.empty() && !owner.ring.empty() && ring != owner.ring)
+    if (const auto ring = disk->owner().ring; !ring.empty() && !owner.ring.empty() && ring != owner.ring)
       return {Errc::not_permitted, fmt::format("{} has blocks of ring {}, and this node is in ring {}",
                                                disk->record().path(), ring.brief(), owner.ring.brief())};
   owner_ = owner;
@@ -216,6 +219,7 @@ BlockDisk* Disks::with_marker(const std::optional<std::string>& marker) const {
 
 awaitable<Result<void>> Disks::save() {
   wire::DiskRecords records;
+  *records.mutable_first_tag() = first().record().tag();
   for (const auto& [number, disk] : disks_)
     if (number != 0) *records.add_disks() = disk->record();
   Batch batch;
@@ -250,9 +254,20 @@ bool Disks::is_for_metadata(const BlockDisk& disk) const {
   return disk.last_space().total < total / 10;
 }
 
-bool Disks::takes_blocks(const BlockDisk& disk) const {
-  if (!is_for_metadata(disk)) return disk.is_active();
-  return std::ranges::none_of(disks_, [](const auto& one) { return one.first != 0 && one.second->is_active(); });
+Result<void> Disks::check_known(TableId table) const {
+  if (table.storage_class() < count_classes(classes_)) return {};
+  return {Errc::busy, fmt::format("this node has not heard of storage class {} yet", table.storage_class())};
+}
+
+bool Disks::takes_blocks(const BlockDisk& disk, std::string_view tag) const {
+  const auto fits = [&](const BlockDisk& one) { return one.is_active() && (tag.empty() || one.tag() == tag); };
+  return fits(disk) && (!is_for_metadata(disk) || std::ranges::none_of(disks_, [&](const auto& one) {
+           return one.first != 0 && fits(*one.second);
+         }));
+}
+
+bool Disks::has_disk_for(std::string_view tag) const {
+  return std::ranges::any_of(disks_, [&](const auto& one) { return takes_blocks(*one.second, tag); });
 }
 
 std::uint64_t Disks::sharers_of(const BlockDisk& disk) const {
@@ -263,18 +278,27 @@ std::uint64_t Disks::sharers_of(const BlockDisk& disk) const {
   return static_cast<std::uint64_t>(std::ranges::count_if(disks_, shares));
 }
 
-std::uint64_t Disks::total_of(const BlockDisk& disk) const {
-  return disk.last_space().total / sharers_of(disk) / (is_for_metadata(disk) ? 2 : 1);
+/// A class that fills the first disk must leave space for the metadata, or writers of all classes would stop.
+std::uint64_t Disks::kept_free_on(const BlockDisk& disk, std::string_view tag) const {
+  const auto total = disk.last_space().total;
+  if (is_for_metadata(disk)) return total / 2;
+  return disk.number() == 0 && !tag.empty() ? std::min(total / 8, kMetadataMarginMin + (total / 200)) : 0;
 }
 
-std::uint64_t Disks::unused_of(const BlockDisk& disk) const {
-  const auto& space = disk.last_space();
-  const auto kept = is_for_metadata(disk) ? space.total / 2 : 0;
-  return space.free - std::min(space.free, kept);
+std::uint64_t Disks::unused_of(const BlockDisk& disk, std::string_view tag) const {
+  const auto free = disk.last_space().free;
+  return free - std::min(free, kept_free_on(disk, tag));
 }
 
-std::uint64_t Disks::free_of(const BlockDisk& disk) const {
-  return takes_blocks(disk) ? unused_of(disk) / sharers_of(disk) + disk.contents().quarantined.bytes : 0;
+std::uint64_t Disks::free_of(const BlockDisk& disk, std::string_view tag) const {
+  return takes_blocks(disk, tag) ? unused_of(disk, tag) / sharers_of(disk) + disk.contents().quarantined.bytes : 0;
+}
+
+std::uint64_t Disks::stored_on(const BlockDisk& disk, std::string_view tag) const {
+  std::uint64_t bytes = 0;
+  for (ClassNumber number = 0; number < kClassesMax; ++number)
+    bytes += class_tag(classes_, number) == tag ? disk.contents().bytes_of_class.at(number) : 0;
+  return bytes;
 }
 
 std::uint64_t Disks::wanted_from_quarantine(const BlockDisk& disk) const {
@@ -289,17 +313,20 @@ std::uint64_t Disks::wanted_from_quarantine(const BlockDisk& disk) const {
 }
 
 /// The capacity must not change as blocks come and go, or the planner would move them to and fro.
-std::uint64_t Disks::capacity_of(const BlockDisk& disk) const {
-  if (!takes_blocks(disk)) return 0;
+std::uint64_t Disks::capacity_of(const BlockDisk& disk, std::string_view tag) const {
+  if (!takes_blocks(disk, tag)) return 0;
   const auto& stored = disk.stored();
   const auto spare = disk.last_space().free_without_inodes;
-  return free_of(disk) + std::min(stored.bytes + spare, std::max(stored.bytes, stored.blocks * kBytesPerInode));
+  return free_of(disk, tag) + std::min(stored.bytes + spare, std::max(stored.bytes, stored.blocks * kBytesPerInode));
 }
 
-std::vector<BlockDisk*> Disks::targets() const {
+std::vector<BlockDisk*> Disks::targets(std::string_view tag, Room purpose) const {
   auto disks = all();
-  std::erase_if(disks, [this](const BlockDisk* disk) {
-    return !takes_blocks(*disk) || (is_for_metadata(*disk) && free_of(*disk) == 0);
+  std::erase_if(disks, [&](const BlockDisk* disk) {
+    if (!takes_blocks(*disk, tag)) return true;
+    if (is_for_metadata(*disk)) return free_of(*disk, tag) == 0;
+    const auto kept = kept_free_on(*disk, tag) / (purpose == Room::blocks ? 1 : 2);
+    return kept > 0 && disk->last_space().free + disk->contents().quarantined.bytes <= kept;
   });
   if (disks.size() < 2) return disks;
   const auto is_prompt = [](const BlockDisk* disk) { return !disk->is_stalled() && disk->last_space().free > 0; };
@@ -318,15 +345,15 @@ std::vector<BlockDisk*> Disks::targets() const {
   return disks;
 }
 
-std::uint64_t Disks::capacity() const {
+std::uint64_t Disks::capacity(std::string_view tag) const {
   std::uint64_t capacity = 0;
-  for (const auto* disk : all()) capacity += capacity_of(*disk);
+  for (const auto* disk : all()) capacity += capacity_of(*disk, tag);
   return std::min(capacity, limit_);
 }
 
-std::uint64_t Disks::free() const {
+std::uint64_t Disks::free(std::string_view tag) const {
   std::uint64_t free = 0;
-  for (const auto* disk : all()) free += free_of(*disk);
+  for (const auto* disk : all()) free += free_of(*disk, tag);
   return std::min(free, left_below_limit());
 }
 
@@ -353,17 +380,37 @@ bool Disks::has_just_failed(DiskNumber number, Duration time) const {
   return failure && runtime_.now() < failure->since + time;
 }
 
+DiskSpace Disks::space_for(std::string_view tag) const {
+  DiskSpace sum;
+  for (const auto* disk : all())
+    if (takes_blocks(*disk, tag))
+      sum.total += (disk->last_space().total - kept_free_on(*disk, tag)) / sharers_of(*disk);
+  sum.total = std::min(sum.total, limit_);
+  // Each block needs an entry in the records.
+  sum.free = left_below_limit() < kBlockBytesMax || first().last_space().room > Room::copies ? 0 : free(tag);
+  return sum;
+}
+
+TagSpaces Disks::tag_spaces() const {
+  TagSpaces spaces;
+  for (const auto* disk : all()) {
+    const auto& tag = disk->tag();
+    if (tag.empty() || find_tag(spaces, tag) != nullptr) continue;
+    const auto sum = space_for(tag);
+    auto& space = *spaces.Add();
+    space.set_tag(tag);
+    space.set_weight(std::max<std::uint64_t>(capacity(tag), has_disk_for(tag) ? 1 : 0));
+    space.set_total(sum.total);
+    space.set_free(sum.free);
+  }
+  return spaces;
+}
+
 awaitable<Result<DiskSpace>> Disks::space() {
   CO_TRY(const auto records, co_await first().space());
-  DiskSpace sum{.total = 0, .free = 0, .used = records.used, .room = Room::copies};
-  for (const auto* disk : all()) {
-    sum.used += disk->is_readable() ? disk->stored().bytes : 0;
-    sum.total += takes_blocks(*disk) ? total_of(*disk) : 0;
-  }
-  sum.total = std::min(sum.total, limit_);
-  sum.free = left_below_limit() < kBlockBytesMax ? 0 : free();
-  // Each block needs an entry in the records.
-  if (records.room > Room::copies) sum.free = 0;
+  auto sum = space_for({});
+  sum.used = records.used;
+  for (const auto* disk : all()) sum.used += disk->is_readable() ? disk->stored().bytes : 0;
   sum.room = sum.free > 0 ? Room::blocks : std::max(records.room, Room::copies);
   co_return sum;
 }
@@ -371,10 +418,12 @@ awaitable<Result<DiskSpace>> Disks::space() {
 std::string_view Disks::state_of(const BlockDisk& disk) const {
   if (disk.failure()) return "failed";
   if (!disk.is_active()) return disk.stored().blocks + disk.contents().damaged.blocks > 0 ? "draining" : "drained";
-  return takes_blocks(disk) ? "active" : "records";
+  const auto uses_it = [&](const wire::StorageClass& one) { return takes_blocks(disk, one.tag()); };
+  return takes_blocks(disk) || std::ranges::any_of(classes_, uses_it) ? "active" : "records";
 }
 
 void Disks::add_status(wire::BlockStatus& status) const {
+  *status.mutable_tags() = tag_spaces();
   for (const auto* disk : all()) {
     auto& row = *status.add_disks();
     row.set_path(disk->record().path());
@@ -389,6 +438,7 @@ void Disks::add_status(wire::BlockStatus& status) const {
     row.set_pool(disk->last_space().pool);
     row.set_identity(disk->record().identity());
     row.set_adoption(disk->record().adoption());
+    *row.mutable_tag() = disk->record().tag();
     row.set_blocks(disk->stored().blocks);
     row.set_block_bytes(disk->stored().bytes);
     row.set_damaged(disk->contents().damaged.blocks);

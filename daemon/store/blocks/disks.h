@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "daemon/store/blocks/block_disk.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs {
 
@@ -37,7 +38,10 @@ class Disks {
 
   /// Also makes a known disk active again that was drained, or has failed and was repaired.
   awaitable<Result<void>> add(std::string path);
-  awaitable<Result<void>> drain(std::string path);
+  /// This is called while the disks are as they would be after a change, and may refuse it.
+  using Veto = std::function<Result<void>()>;
+  awaitable<Result<void>> drain(std::string path, Veto veto = {});
+  awaitable<Result<void>> set_tag(std::string path, std::string tag, Veto veto = {});
 
   /// A disk that can be read and has blocks is given up only with `force`.
   awaitable<Result<void>> forget(std::string path, bool force = false);
@@ -67,18 +71,29 @@ class Disks {
   bool is_readable(DiskNumber number) const;
   std::vector<BlockDisk*> all() const;
 
+  void set_classes(StorageClasses classes) { classes_ = std::move(classes); }
+  const StorageClasses& classes() const { return classes_; }
+  std::string_view tag_of(TableId table) const { return class_tag(classes_, table.storage_class()); }
+  /// Errors: busy if the node has not heard of the table's class yet.
+  Result<void> check_known(TableId table) const;
+
+  // ---- Space. With a `tag` these count for the classes that name it, and without one for those on all disks. ----
+
   /// A first disk that is under a tenth of the node's capacity is for metadata. It takes block files only while no
   /// other disk does, and keeps half of its space free then.
-  bool takes_blocks(const BlockDisk& disk) const;
+  bool takes_blocks(const BlockDisk& disk, std::string_view tag = {}) const;
+  bool has_disk_for(std::string_view tag) const;
   /// Returns how many more bytes of blocks the disk can take. Directories that share their space get a part each.
-  std::uint64_t free_of(const BlockDisk& disk) const;
-  std::uint64_t capacity_of(const BlockDisk& disk) const;
+  std::uint64_t free_of(const BlockDisk& disk, std::string_view tag = {}) const;
+  std::uint64_t capacity_of(const BlockDisk& disk, std::string_view tag = {}) const;
+  /// Returns how many bytes the classes with this very tag have on the disk.
+  std::uint64_t stored_on(const BlockDisk& disk, std::string_view tag) const;
   /// Quarantined files count as free space. Returns how many bytes of them must go now for that to stay true.
   std::uint64_t wanted_from_quarantine(const BlockDisk& disk) const;
 
   /// Returns the disks that take blocks, without stalled and slow ones if there are others. The first is drawn in
   /// proportion to free space, and the emptiest follows.
-  std::vector<BlockDisk*> targets() const;
+  std::vector<BlockDisk*> targets(std::string_view tag = {}, Room purpose = Room::blocks) const;
   /// The node stores at most so many bytes of blocks. Zero lifts the limit.
   void set_limit(std::uint64_t bytes) { limit_ = bytes == 0 ? std::numeric_limits<std::uint64_t>::max() : bytes; }
   std::uint64_t left_below_limit() const;
@@ -88,8 +103,10 @@ class Disks {
   /// Returns true if the disk has failed less than `time` ago, and is not forgotten.
   bool has_just_failed(DiskNumber number, Duration time) const;
   /// Returns how many bytes of blocks the disks can hold.
-  std::uint64_t capacity() const;
-  std::uint64_t free() const;
+  std::uint64_t capacity(std::string_view tag = {}) const;
+  std::uint64_t free(std::string_view tag = {}) const;
+  /// Has an element for each tag of a disk. Its weight is 0 only if no disk takes blocks for it.
+  TagSpaces tag_spaces() const;
   /// Looks at the first disk, and adds what was last seen of the others.
   awaitable<Result<DiskSpace>> space();
   void add_status(wire::BlockStatus& status) const;
@@ -111,8 +128,11 @@ class Disks {
   void set_active(BlockDisk& disk);
   bool is_for_metadata(const BlockDisk& disk) const;
   std::uint64_t sharers_of(const BlockDisk& disk) const;
-  std::uint64_t total_of(const BlockDisk& disk) const;
-  std::uint64_t unused_of(const BlockDisk& disk) const;
+  std::uint64_t kept_free_on(const BlockDisk& disk, std::string_view tag) const;
+  std::uint64_t unused_of(const BlockDisk& disk, std::string_view tag = {}) const;
+  /// Returns the total and the free space that writers see.
+  DiskSpace space_for(std::string_view tag) const;
+  Result<void> check_space_to_drain() const;
   std::uint64_t stored_bytes() const;
   BlockDisk& move_to(BlockDisk& disk, const std::string& path);
   awaitable<Result<void>> save();
@@ -129,6 +149,7 @@ class Disks {
   std::vector<std::unique_ptr<BlockDisk>> replaced_;
   Semaphore one_command_{1};
   DiskOwner owner_;
+  StorageClasses classes_;
   std::vector<std::string> left_out_;  ///< start() logs these.
   bool is_started_ = false;
   std::uint64_t limit_ = std::numeric_limits<std::uint64_t>::max();

@@ -7,6 +7,7 @@
 
 #include "daemon/store/file_name.h"
 #include "daemon/store/files/data_directory.h"
+#include "daemon/store/files/device_kind.h"
 #include "daemon/store/files/os_error.h"
 #include "daemon/store/files/pool_call.h"
 
@@ -21,7 +22,7 @@ Result<VolumeProbe> RealVolume::look() const {
   if (failure != 0 && failure != ENOENT && failure != ENOTDIR) return os_error(failure, directory_.string());
   if (failure != 0 || !S_ISDIR(status.st_mode))
     return {Errc::not_found, directory_.string() + " is not a directory: mount its disk, and create it there"};
-  VolumeProbe probe{.marker = {}, .is_empty = true, .filesystem = status.st_dev};
+  VolumeProbe probe{.marker = {}, .is_empty = true, .filesystem = status.st_dev, .kind = device_kind_of(directory_)};
   std::error_code error;
   for (std::filesystem::directory_iterator entry(directory_, error), end; !error && entry != end;
        entry.increment(error)) {

@@ -92,7 +92,7 @@ awaitable<Result<wire::ScrubReply>> Scrubber::scrub_some(std::string after, Cros
         if (!left || !is_held) co_return Result<void>();
       }
       auto& damaged = *reply.add_damaged();
-      damaged.set_arc(name.arc);
+      damaged.set_table(name.table.number());
       damaged.set_id(name.id);
       co_return Result<void>();
     }));
@@ -123,12 +123,12 @@ awaitable<void> Scrubber::recheck_marks() {
 }
 
 awaitable<Result<void>> Scrubber::read_marked_blocks() {
-  std::map<ArcNumber, Buckets> marked;
+  std::map<TableId, Buckets> marked;
   for (const auto& [key, tally] : blocks_.tallies())
-    if (key.damaged && blocks_.disks().is_readable(key.disk)) marked[key.arc].set(key.bucket);
-  for (const auto& [arc, buckets] : marked) {
+    if (key.damaged && blocks_.disks().is_readable(key.disk)) marked[key.table].set(key.bucket);
+  for (const auto& [table, buckets] : marked) {
     for (std::string after;;) {
-      CO_TRY(const auto page, co_await blocks_.list(arc, buckets, after));
+      CO_TRY(const auto page, co_await blocks_.list(table, buckets, after));
       // The store itself clears the mark of a block that it can read.
       for (const auto& block : page.blocks)
         if (block.entry.damaged) std::ignore = co_await blocks_.get(block.name, 0, block.entry.length, Priority::scrub);

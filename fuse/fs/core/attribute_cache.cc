@@ -11,7 +11,8 @@ void AttributeCache::update(const wire::Attr& attr) {
   if (attr.default_acl())
     directories_.erase(attr.ino());
   else if (attr.type() == wire::FILE_DIRECTORY)
-    directories_.put(attr.ino(), {attr.mode(), attr.gid(), {}, attr.flags()});
+    directories_.put(attr.ino(), {attr.mode(), attr.gid(), {}, attr.flags(), class_of(attr)});
+  has_seen_classes_ = has_seen_classes_ || class_of(attr) != kDefaultClass;
   if (attr.acl())
     no_acls_.erase(attr.ino());
   else

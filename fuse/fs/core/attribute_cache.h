@@ -25,6 +25,7 @@ struct DirectoryTraits {
   std::uint32_t gid = 0;
   std::string default_acl;  ///< This is empty if the directory has none.
   std::uint32_t flags = 0;
+  ClassNumber storage_class = kDefaultClass;
 };
 
 class AttributeCache {
@@ -52,6 +53,8 @@ class AttributeCache {
 
   /// Returns null if the directory is not cached or has a default ACL.
   const DirectoryTraits* directory(Ino dir) { return directories_.find(dir); }
+  /// Until this is true, nothing is asked or kept back for the sake of storage classes.
+  bool has_seen_classes() const { return has_seen_classes_; }
   /// Returns true if the inode had no ACL less than kNoAclFor ago.
   bool has_no_acl(Ino ino);
   /// This mount shows the access time before the arc has it.
@@ -68,6 +71,7 @@ class AttributeCache {
 
   Client& client_;
   InodeTable& inodes_;
+  bool has_seen_classes_ = false;
   PartitionTimes partition_times_{client_};
   Lru<Ino, DirectoryTraits> directories_;
   Lru<Ino, std::int64_t> accessed_{kAccessedMax};

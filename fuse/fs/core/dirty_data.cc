@@ -8,8 +8,14 @@ void DirtyData::recount(InodeState& state) {
     state.written.forget_up_to(state.written.last());
     state.writer.nothing_unsent();
   }
-  handoff_bytes_ += static_cast<std::uint64_t>(state.written.grown());
-  bytes_ += static_cast<std::uint64_t>(state.writing.grown());
+  const Share grown{.bytes = static_cast<std::uint64_t>(state.writing.grown()),
+                    .handoff_bytes = static_cast<std::uint64_t>(state.written.grown())};
+  const auto number = state.dirty_class.value_or(class_of(state.attr));
+  state.dirty_class = state.writing.unsent().empty() ? std::nullopt : std::optional(number);
+  bytes_ += grown.bytes;
+  handoff_bytes_ += grown.handoff_bytes;
+  shares_.at(number).bytes += grown.bytes;
+  shares_.at(number).handoff_bytes += grown.handoff_bytes;
   changed_.notify_all();
 }
 

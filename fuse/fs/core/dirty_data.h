@@ -2,6 +2,7 @@
 // DirtyData accounts for what programs have written and the ring does not have yet.
 // Owner: Core. Thread: the Runtime's.
 
+#include <array>
 #include <cstdint>
 
 #include "fuse/fs/core/inode_table.h"
@@ -18,6 +19,11 @@ class DirtyData {
   std::uint64_t bytes() const { return bytes_; }
   /// Returns the size of the handoff records, by which another process could recover the dirty data.
   std::uint64_t handoff_bytes() const { return handoff_bytes_; }
+  /// These are the same two for one storage class.
+  struct Share {
+    std::uint64_t bytes = 0, handoff_bytes = 0;
+  };
+  const Share& of_class(ClassNumber number) const { return shares_.at(number); }
   /// Writers wait on this signal while too much is dirty.
   Signal& changed() { return changed_; }
   /// Call this after every change of the inode's dirty data.
@@ -30,6 +36,7 @@ class DirtyData {
   Outcomes& outcomes_;
   InodeTable& inodes_;
   std::uint64_t bytes_ = 0, handoff_bytes_ = 0;
+  std::array<Share, kClassesMax> shares_;
   Signal changed_;
 };
 

@@ -11,20 +11,22 @@ constexpr Duration kTrashWaitMax = 30s, kTrashLookEvery = 250ms;
 
 }  // namespace
 
-awaitable<bool> TrashWait::wait(Time since) {
+awaitable<bool> TrashWait::wait(ClassNumber number, Time since) {
+  auto& gives_way = gives_way_.at(number);
+  const auto helps = [number](const wire::Status& node) {
+    return number == kDefaultClass ? node.trash_gives_way() : ClassSet(node.trash_gives_way_to())[number];
+  };
   // If so long a wait has brought no room, the next writers hear of the full disk at once.
-  if (client_.runtime().now() >= since + kTrashWaitMax)
-    trash_gives_way_ = {client_.runtime().now() + kTrashWaitMax, false};
+  if (client_.runtime().now() >= since + kTrashWaitMax) gives_way = {client_.runtime().now() + kTrashWaitMax, false};
   {
     auto turn = co_await asking_trash_.acquire();
-    if (!trash_gives_way_ || client_.runtime().now() >= trash_gives_way_->first + kTrashLookEvery) {
+    if (!gives_way || client_.runtime().now() >= gives_way->first + kTrashLookEvery) {
       // Only the leader of an arc knows of its trash, so no slow node may be left out.
       const auto nodes = co_await client_.walk();
-      trash_gives_way_ = {client_.runtime().now(),
-                          nodes && std::ranges::any_of(*nodes, &wire::Status::trash_gives_way)};
+      gives_way = {client_.runtime().now(), nodes && std::ranges::any_of(*nodes, helps)};
     }
   }
-  if (!trash_gives_way_->second) co_return false;
+  if (!gives_way->second) co_return false;
   co_await client_.runtime().sleep(kTrashLookEvery);
   co_return true;
 }

@@ -382,18 +382,19 @@ awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino di
   co_return entries;
 }
 
-awaitable<Result<Usage>> Attributes::usage(SlowNodes slow) {
+awaitable<Result<Usage>> Attributes::usage_of_class(ClassNumber number, SlowNodes slow) {
+  auto& known = usages_[number];
   const auto began = core_.runtime().now();
   auto turn = co_await asking_usage_.acquire();
-  if (usage_at_ && core_.runtime().now() - *usage_at_ < kUsageAge && usage_with_ >= slow) co_return usage_;
+  if (core_.runtime().now() < known.at + kUsageAge && known.with >= slow) co_return known.usage;
   const auto until = began + core_.client.timeout();
   // The call that this one has queued behind has waited for both.
   if (walk_failed_at_ > began && core_.runtime().now() >= until)
     co_return Error{Errc::unavailable, "no node has reported its free space within the timeout"};
   const auto walk = [&]() -> awaitable<Result<RingSpace>> {
-    if (slow == SlowNodes::left_out) co_return co_await core_.client.recent_space();
+    if (slow == SlowNodes::left_out) co_return co_await core_.client.recent_space(number);
     CO_TRY(const auto nodes, co_await core_.client.walk());
-    co_return space_of(nodes);
+    co_return space_of(nodes, number);
   };
   auto walked = co_await walk();
   // A walk makes one attempt. A query waits until the ring is back.
@@ -406,26 +407,27 @@ awaitable<Result<Usage>> Attributes::usage(SlowNodes slow) {
   }
   CO_TRY(const auto space, std::move(walked));
   Usage sum{.bytes_total = space.bytes_total, .bytes_free = space.bytes_free, .inodes = space.inodes};
-  usage_ = sum;
-  usage_with_ = slow;
-  usage_at_ = core_.runtime().now();
+  known = {.usage = sum, .with = slow, .at = core_.runtime().now()};
   co_return sum;
 }
 
-awaitable<Result<void>> Attributes::check_free_space(std::uint64_t bytes) {
-  if (usage_at_ && core_.runtime().now() < *usage_at_ + kRoughUsageAge && bytes < usage_.bytes_free / kSmallShareOfFree)
+awaitable<Result<void>> Attributes::check_free_space(ClassNumber number, std::uint64_t bytes) {
+  if (const auto& known = usages_[number];
+      core_.runtime().now() < known.at + kRoughUsageAge && bytes < known.usage.bytes_free / kSmallShareOfFree)
     co_return Result<void>();
   for (const auto slow : {SlowNodes::left_out, SlowNodes::counted}) {
-    CO_TRY(const auto now, co_await usage(slow));
+    CO_TRY(const auto now, co_await usage_of_class(number, slow));
     if (bytes <= now.bytes_free) co_return Result<void>();
   }
   co_return Error{Errc::disk_full, "the ring does not have that much free space"};
 }
 
 awaitable<Result<Usage>> Attributes::usage(Ino ino) {
-  CO_TRY(auto usage, co_await this->usage());
+  std::optional<Result<wire::Attr>> found;
+  if (core_.attrs.has_seen_classes()) found = co_await core_.metadata.get_attr(ino);
+  CO_TRY(auto usage, co_await usage_of_class(found && *found ? class_of(**found) : kDefaultClass, SlowNodes::left_out));
   if (!core_.client.has_quotas()) co_return usage;
-  const auto attr = co_await core_.metadata.get_attr(ino);
+  const auto attr = found ? *found : co_await core_.metadata.get_attr(ino);
   if (!attr) co_return usage;
   CO_TRY(const auto dirs,
          co_await core_.ancestors.with_quota(attr->type() == wire::FILE_DIRECTORY ? ino : attr->parent()));

@@ -24,13 +24,10 @@ class Attributes {
   awaitable<Result<std::string>> read_link(Ino ino);
   awaitable<Result<std::vector<DirectoryEntry>>> read_directory(Ino dir, std::uint64_t cookie, std::size_t entries_max,
                                                                 bool plus);
-  enum class SlowNodes : std::uint8_t { left_out, counted };
-  /// Of the ring. The trash counts as free.
-  awaitable<Result<Usage>> usage(SlowNodes slow = SlowNodes::left_out);
-  /// The same, or less where the inode lies below a quota.
+  /// Of the inode's storage class, or less where it lies below a quota. The trash counts as free.
   awaitable<Result<Usage>> usage(Ino ino);
-  /// Fails with disk_full if the ring has no room for so many more bytes.
-  awaitable<Result<void>> check_free_space(std::uint64_t bytes);
+  /// Fails with disk_full if the class has no room for so many more bytes.
+  awaitable<Result<void>> check_free_space(ClassNumber number, std::uint64_t bytes);
 
   /// What stands at a place, from the directory's arc; `attr` if that arc has the inode too.
   struct Entry {
@@ -45,6 +42,14 @@ class Attributes {
     wire::ReadDir page;
     Signal ended;
   };
+
+  enum class SlowNodes : std::uint8_t { left_out, counted };
+  struct KnownUsage {
+    Usage usage;
+    SlowNodes with = SlowNodes::left_out;
+    Time at = Time::min();
+  };
+  awaitable<Result<Usage>> usage_of_class(ClassNumber number, SlowNodes slow);
 
   struct Guess {
     Ino ino = 0;  ///< 0: none was made.
@@ -71,9 +76,7 @@ class Attributes {
   WriteBehind& writes_;
   DirectoryReadAhead& read_ahead_;
   std::map<Ino, std::shared_ptr<Fetch>> fetching_;  ///< By directory: notified when its page has come.
-  Usage usage_;
-  SlowNodes usage_with_ = SlowNodes::left_out;
-  std::optional<Time> usage_at_;
+  std::map<ClassNumber, KnownUsage> usages_;
   Time walk_failed_at_ = Time::min();
   Semaphore asking_usage_{1};
 };

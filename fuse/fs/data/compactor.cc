@@ -170,27 +170,32 @@ awaitable<Result<bool>> Compactor::rewrite_range(Ino ino, RangeSet::Range range)
   return rewrite_blocks(ino, range, nullptr);
 }
 
+std::vector<Compactor::Extents> Compactor::batches_of(const Extents& extents, std::uint64_t block_bytes) {
+  std::vector<Extents> batches;
+  for (std::uint64_t bytes = 0; const auto& extent : extents) {
+    if (batches.empty() || batches.back().size() == kExtentsPerRewrite || bytes + extent.length() > block_bytes) {
+      REACHED_IF(!batches.empty(), "compaction needs several blocks");
+      batches.emplace_back();
+      bytes = 0;
+    }
+    batches.back().push_back(extent);
+    bytes += extent.length();
+  }
+  return batches;
+}
+
 awaitable<Result<bool>> Compactor::rewrite_blocks(Ino ino, RangeSet::Range range,
                                                   const std::set<std::string>* victims) {
   bool is_complete = true;
   for (MapPages pages(ino, {range.from, range.to}); pages.has_next();) {
     CO_TRY(const auto page, co_await read_page(pages));
-    std::vector<Extents> batches;
+    Extents chosen;
+    for (const auto& extent : page.extents())
+      if (!extent.block().empty() && (victims == nullptr || victims->contains(extent.block())))
+        chosen.push_back(extent);
     // The bytes of a range will be read together, like those of a stream.
-    const auto block_bytes = victims != nullptr ? kWriteBlockBytes : kStreamBlockBytes;
-    std::uint64_t bytes = 0;
-    for (const auto& extent : page.extents()) {
-      if (extent.block().empty() || (victims != nullptr && !victims->contains(extent.block()))) continue;
-      if (batches.empty() || batches.back().size() == kExtentsPerRewrite || bytes + extent.length() > block_bytes) {
-        REACHED_IF(!batches.empty(), "compaction needs several blocks");
-        batches.emplace_back();
-        bytes = 0;
-      }
-      batches.back().push_back(extent);
-      bytes += extent.length();
-    }
-    for (auto& batch : batches) {
-      CO_TRY(const bool is_rewritten, co_await rewrite(ino, std::move(batch)));
+    for (auto& batch : batches_of(chosen, victims != nullptr ? kWriteBlockBytes : kStreamBlockBytes)) {
+      CO_TRY(const bool is_rewritten, co_await rewrite(ino, class_of(page.inode().attr()), std::move(batch)));
       is_complete = is_complete && is_rewritten;
     }
   }
@@ -240,36 +245,54 @@ awaitable<Result<Bytes>> Compactor::gather(const Extents& extents) {
   co_return std::move(buffer).freeze();
 }
 
-awaitable<Result<wire::Extent>> Compactor::pack(Ino ino, const Extents& extents) {
+/// If this fails, garbage collection deletes the block.
+awaitable<void> Compactor::drop(std::string block) {
+  const auto table = core_.client.table_of_block(block);
+  std::ignore = co_await core_.client.drop_blocks(table, std::vector(1, std::move(block)));
+}
+
+awaitable<Result<std::optional<std::string>>> Compactor::copy_block(Ino ino, ClassNumber storage_class,
+                                                                    const wire::Extent& source) {
+  auto block = core_.client.new_block(ino, storage_class);
+  CO_TRY(const auto crc, co_await core_.client.copy_block(block, source.block(), 0, source.block_length()));
+  REACHED_IF(crc == source.block_crc(), "nodes copy a block");
+  if (crc == source.block_crc()) co_return std::optional(std::move(block));
+  co_await drop(std::move(block));
+  co_return std::optional<std::string>();
+}
+
+awaitable<Result<wire::Extent>> Compactor::pack(Ino ino, ClassNumber storage_class, const Extents& extents) {
   CO_TRY(const auto contents, co_await gather(extents));
   wire::Extent copy;
-  copy.set_block(core_.client.new_block(ino));
+  copy.set_block(core_.client.new_block(ino, storage_class));
   copy.set_block_length(static_cast<std::uint32_t>(contents.size()));
   copy.set_block_crc(crc32c(contents.view()));
   const auto stored = co_await core_.client.put_block(copy.block(), contents, copy.block_crc());
   if (stored) co_return copy;
   REACHED("packed block is dropped after a failed put");
-  std::ignore =
-      co_await core_.client.drop_blocks(core_.client.arc_of_block(copy.block()), std::vector(1, copy.block()));
+  co_await drop(copy.block());
   co_return stored.error();
 }
 
-awaitable<Result<bool>> Compactor::rewrite(Ino ino, Extents extents) {
+awaitable<Result<bool>> Compactor::rewrite(Ino ino, ClassNumber storage_class, Extents extents) {
   const auto hold = core_.client.hold_blocks();
-  const auto copy = co_await pack(ino, extents);
+  const auto copy = co_await pack(ino, storage_class, extents);
   // The rest of a block may have died meanwhile. The other blocks of the batch wait for the next look.
   REACHED_IF(copy.code() == Errc::no_block, "compaction finds its source deleted");
   if (!copy) co_return copy.code() == Errc::no_block ? Result<bool>(false) : copy.error();
+  co_return co_await replace(ino, extents, *copy);
+}
+
+awaitable<Result<bool>> Compactor::replace(Ino ino, const Extents& extents, const wire::Extent& copy) {
   auto outcome = Outcome::file_changed;
   for (int attempt = 0; outcome == Outcome::file_changed && attempt < kCommitAttemptsMax; ++attempt) {
     REACHED_IF(attempt > 0, "compaction commits again");
-    CO_TRY(outcome, co_await commit(ino, extents, *copy));
+    CO_TRY(outcome, co_await commit(ino, extents, copy));
   }
   REACHED_IF(outcome == Outcome::done, "compaction replaces extents");
   if (outcome == Outcome::done) co_return true;
   REACHED("compaction drops its unused block");
-  std::ignore =
-      co_await core_.client.drop_blocks(core_.client.arc_of_block(copy->block()), std::vector(1, copy->block()));
+  co_await drop(copy.block());
   if (outcome == Outcome::other_writer) co_return Error{Errc::would_block, "another mount is writing the file"};
   co_return false;
 }

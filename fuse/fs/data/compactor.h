@@ -9,6 +9,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -39,7 +40,17 @@ class Compactor {
 
   /// Stores the bytes of the extents one after the other in a new block of `ino`, and returns an extent that describes
   /// this block. What is read is checked against the extents. At most kBlockBytesMax together.
-  awaitable<Result<wire::Extent>> pack(Ino ino, const Extents& extents);
+  awaitable<Result<wire::Extent>> pack(Ino ino, ClassNumber storage_class, const Extents& extents);
+  /// Has a node copy the extent's whole block, and returns the copy's identifier. Returns nothing if the node has read
+  /// other contents than the extent describes; pack() then tries the other holders.
+  awaitable<Result<std::optional<std::string>>> copy_block(Ino ino, ClassNumber storage_class,
+                                                           const wire::Extent& source);
+  /// Makes the file name `copy`, which has the bytes of `extents` one after the other, where it still names these. The
+  /// caller has held its blocks since before the copy. Returns false if the copy was of no use, and is dropped.
+  /// Errors: would_block if another mount is writing the file.
+  awaitable<Result<bool>> replace(Ino ino, const Extents& extents, const wire::Extent& copy);
+  /// Splits extents into batches that fit into one block and one commit.
+  static std::vector<Extents> batches_of(const Extents& extents, std::uint64_t block_bytes);
   /// Copies what the range has in blocks into new ones, in the order of the file. Returns false if the file has changed
   /// so often that some of it was left.
   awaitable<Result<bool>> rewrite_range(Ino ino, RangeSet::Range range);
@@ -61,7 +72,8 @@ class Compactor {
   awaitable<Result<std::set<std::string>>> choose_victims(Ino ino, std::uint64_t slack);
   /// Null `victims` stand for all blocks.
   awaitable<Result<bool>> rewrite_blocks(Ino ino, RangeSet::Range range, const std::set<std::string>* victims);
-  awaitable<Result<bool>> rewrite(Ino ino, Extents extents);
+  awaitable<Result<bool>> rewrite(Ino ino, ClassNumber storage_class, Extents extents);
+  awaitable<void> drop(std::string block);
   awaitable<Result<Bytes>> gather(const Extents& extents);
   enum class Outcome { done, all_dead, file_changed, other_writer };
   /// `copy` describes the new block, which has the bytes of `extents` one after the other. After an error the commit

@@ -35,7 +35,7 @@ awaitable<Result<std::uint64_t>> Copying::copy(std::shared_ptr<InodeState> from,
   // Small writes still find room where all of this does not.
   if (!charge) co_return charge.code() == Errc::over_quota ? kElsewise : charge.error();
   const auto hold = core_.client.hold_blocks();
-  CO_TRY_VOID(co_await copy_blocks(to->ino, contents.extents));
+  CO_TRY_VOID(co_await copy_blocks(*to, contents.extents));
   // What programs wrote to the target before this call is committed first: the copy must lie on top of it.
   CO_TRY_VOID(co_await writes_.commit(to));
   CO_TRY_VOID(co_await commit(std::move(to), std::move(contents), {.call = call, .copied = copied, .epoch = epoch}));
@@ -95,7 +95,7 @@ std::vector<Copying::Group> Copying::groups_of(std::vector<wire::Extent>& extent
   return groups;
 }
 
-awaitable<Result<void>> Copying::copy_blocks(Ino to, std::vector<wire::Extent>& extents) {
+awaitable<Result<void>> Copying::copy_blocks(const InodeState& to, std::vector<wire::Extent>& extents) {
   const auto groups = groups_of(extents);
   const auto done = co_await at_once(core_.runtime(), groups.size(), kBlocksInFlight,
                                      [&](std::size_t i) { return copy_group(to, groups[i]); });
@@ -106,24 +106,20 @@ awaitable<Result<void>> Copying::copy_blocks(Ino to, std::vector<wire::Extent>& 
   co_return elsewise ? kElsewise : done;
 }
 
-awaitable<Result<void>> Copying::copy_group(Ino to, const Group& group) {
+awaitable<Result<void>> Copying::copy_group(const InodeState& to, const Group& group) {
   const auto place = co_await places_.acquire();
   if (group.is_whole_block) {
-    const auto& source = *group.extents.front();
-    const auto block = core_.client.new_block(to);
-    CO_TRY(const auto crc, co_await core_.client.copy_block(block, source.block(), 0, source.block_length()));
-    if (crc == source.block_crc()) {
-      REACHED("nodes copy a block");
-      for (auto* extent : group.extents) extent->set_block(block);
+    CO_TRY(const auto block,
+           co_await writes_.compactor().copy_block(to.ino, class_of(to.attr), *group.extents.front()));
+    if (block) {
+      for (auto* extent : group.extents) extent->set_block(*block);
       co_return Result<void>();
     }
-    // The node has read other contents than the map describes. The read below tries the other holders.
-    std::ignore = co_await core_.client.drop_blocks(core_.client.arc_of_block(block), std::vector(1, block));
   }
   REACHED("mount packs the parts of a copy");
   Compactor::Extents sources;
   for (const auto* extent : group.extents) sources.push_back(*extent);
-  CO_TRY(const auto packed, co_await writes_.compactor().pack(to, sources));
+  CO_TRY(const auto packed, co_await writes_.compactor().pack(to.ino, class_of(to.attr), sources));
   for (std::uint32_t at = 0; auto* extent : group.extents) {
     extent->clear_data();
     extent->set_block(packed.block());

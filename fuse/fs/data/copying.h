@@ -46,9 +46,9 @@ class Copying {
 
   awaitable<Result<Contents>> contents_of(const InodeState& inode, std::uint64_t offset, std::uint64_t length);
   /// Copies the blocks of the extents, and makes them name the copies.
-  awaitable<Result<void>> copy_blocks(Ino to, std::vector<wire::Extent>& extents);
+  awaitable<Result<void>> copy_blocks(const InodeState& to, std::vector<wire::Extent>& extents);
   static std::vector<Group> groups_of(std::vector<wire::Extent>& extents);
-  awaitable<Result<void>> copy_group(Ino to, const Group& group);
+  awaitable<Result<void>> copy_group(const InodeState& to, const Group& group);
   awaitable<Result<void>> commit(std::shared_ptr<InodeState> inode, Contents contents, Purpose purpose);
   /// Below feature::kCopyKeepsPreallocation the holes of a copy release preallocated ranges. This takes them again.
   awaitable<Result<void>> restore_preallocated(const wire::Attr& before, const wire::Attr& after,

@@ -117,16 +117,17 @@ awaitable<Result<bool>> Defragmenter::may_rewrite(wire::Attr attr) {
   CO_TRY_VOID(co_await core_.ancestors.check_writable(ino));
   CO_TRY(const bool has_snapshots, co_await core_.ancestors.has_snapshots(ino));
   if (has_snapshots) co_return false;
-  co_return co_await has_spare_space();
+  co_return co_await has_spare_space(class_of(attr));
 }
 
 /// The ring's free space would count the trash as free, and hide one full node.
-awaitable<Result<bool>> Defragmenter::has_spare_space() {
-  if (core_.runtime().now() < space_checked_at_ + kCheckSpaceEvery) co_return true;
+awaitable<Result<bool>> Defragmenter::has_spare_space(ClassNumber number) {
+  if (core_.runtime().now() < space_checked_.first + kCheckSpaceEvery && space_checked_.second == number)
+    co_return true;
   CO_TRY(const auto statuses, co_await core_.client.walk());
-  for (const auto map = ClusterMap::of(statuses); const auto& node : map.nodes)
+  for (const auto map = ClusterMap::of(statuses).for_class(number); const auto& node : map.nodes)
     if (node.answers && node.free < std::min(node.total / kSpareDivisor, kPlentyBytes)) co_return false;
-  space_checked_at_ = core_.runtime().now();
+  space_checked_ = {core_.runtime().now(), number};
   co_return true;
 }
 

@@ -45,12 +45,12 @@ class Defragmenter {
   awaitable<Result<bool>> defragment(Ino ino, File& file);
   awaitable<void> finish(Ino ino);
   awaitable<Result<bool>> may_rewrite(wire::Attr attr);
-  awaitable<Result<bool>> has_spare_space();
+  awaitable<Result<bool>> has_spare_space(ClassNumber number);
 
   Core& core_;
   Compactor& compactor_;
   bool is_enabled_ = false, is_running_ = false;
-  Time space_checked_at_ = Time::min();
+  std::pair<Time, ClassNumber> space_checked_{Time::min(), kDefaultClass};
   std::map<Ino, File> files_;
   Lru<Ino, Time> skipped_until_{kFilesMax};
 };

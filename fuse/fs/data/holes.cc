@@ -53,9 +53,10 @@ awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::
 awaitable<Result<void>> Holes::check_free_space(std::shared_ptr<InodeState> inode, Replacement change) {
   const auto bound = added_at_most(*inode, change);
   if (bound == 0) co_return Result<void>();
-  if (auto fits = co_await attributes_.check_free_space(bound); fits.code() != Errc::disk_full) co_return fits;
+  const auto number = class_of(inode->attr);
+  if (auto fits = co_await attributes_.check_free_space(number, bound); fits.code() != Errc::disk_full) co_return fits;
   CO_TRY(const auto added, co_await quotas_.added_by(std::move(inode), std::move(change)));
-  co_return co_await attributes_.check_free_space(added);
+  co_return co_await attributes_.check_free_space(number, added);
 }
 
 awaitable<Result<std::optional<std::uint64_t>>> Holes::seek(std::shared_ptr<InodeState> inode, std::uint64_t offset,

@@ -233,17 +233,42 @@ awaitable<void> WriteBehind::become_writer(std::shared_ptr<InodeState> inode) {
   if (const auto* attr = attr_in(*answer, inode->ino)) core_.writers.note_writer(*inode, *attr, asked);
 }
 
+WriteBehind::UploadQueue& WriteBehind::queue_of(ClassNumber number) const {
+  return queues_.try_emplace(number, core_.sizes.puts * kPlacesPerLargePut).first->second;
+}
+
+Time WriteBehind::progress_for(const InodeState& inode) const {
+  const auto& own = queue_of(inode);
+  auto latest = own.progress_at;
+  if (own.disks_full || own.under_way > 0) return latest;
+  for (const auto& [number, queue] : queues_) latest = std::max(latest, queue.progress_at);
+  return latest;
+}
+
+bool WriteBehind::is_cache_full() const {
+  return core_.dirty.bytes() + core_.dirty.handoff_bytes() >= core_.sizes.dirty_bytes;
+}
+
+std::uint64_t WriteBehind::dirty_limit_for(const InodeState& inode) const {
+  const auto limit = core_.sizes.dirty_bytes;
+  if (!core_.attrs.has_seen_classes()) return limit;
+  const auto& own = core_.dirty.of_class(class_of(inode.attr));
+  const auto others = core_.dirty.bytes() + core_.dirty.handoff_bytes() - own.bytes - own.handoff_bytes;
+  return (limit - std::min(limit, others)) / 3 * 2;
+}
+
 bool WriteBehind::full(const InodeState& inode) const {
   const auto now = core_.runtime().now();
-  return needs_commit(inode, now) || (window_.is_full() && !inode.appending.expects_rest(now));
+  return needs_commit(inode, now) || (queue_of(inode).window.is_full() && !inode.appending.expects_rest(now));
 }
 
 bool WriteBehind::needs_commit(const InodeState& inode, Time now) const {
-  const auto bytes = core_.dirty.bytes();
-  if (bytes >= core_.sizes.dirty_bytes || under_way_ >= core_.sizes.blocks_queued) return true;
+  const auto& queue = queue_of(inode);
+  if (core_.dirty.bytes() >= core_.sizes.dirty_bytes || queue.under_way >= core_.sizes.blocks_queued) return true;
   // Neither memos nor the upload rate count against the rest of a write(2) that appends: a wait would tear it apart.
   if (inode.appending.expects_rest(now)) return false;
-  return bytes + core_.dirty.handoff_bytes() >= core_.sizes.dirty_bytes || !window_.allows_dirty(bytes, now);
+  const auto& own = core_.dirty.of_class(class_of(inode.attr));
+  return own.bytes + own.handoff_bytes >= dirty_limit_for(inode) || !queue.window.allows_dirty(own.bytes, now);
 }
 
 awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode, Source source) {
@@ -263,20 +288,24 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode, Sour
   };
   while (full(inode) || is_behind_page()) {
     const auto now = core_.runtime().now();
+    const auto& queue = queue_of(inode);
     const bool has_reserve =
-        !window_.is_full() && std::max(core_.dirty.bytes(), core_.dirty.handoff_bytes()) < core_.sizes.dirty_bytes;
+        !queue.window.is_full() && std::max(core_.dirty.bytes(), core_.dirty.handoff_bytes()) < core_.sizes.dirty_bytes;
     if (source == Source::mapping && core_.mapped.has_stalled_drop() && has_reserve) break;
-    const auto until = since + (disks_full_ ? kRoomWaitMax : std::max(kRoomWaitMax, core_.client.timeout()));
+    const auto until = since + (queue.disks_full ? kRoomWaitMax : std::max(kRoomWaitMax, core_.client.timeout()));
     if (now >= until)
-      co_return Error{disks_full_ ? Errc::disk_full : Errc::unavailable,
+      co_return Error{queue.disks_full ? Errc::disk_full : Errc::unavailable,
                       fmt::format("{} bytes of cached writes cannot be stored in the ring", least)};
     // The queue of blocks empties without a commit, which would cut the blocks of other writers short.
-    if (needs_commit(inode, now)) hurry_.notify_all();
+    if (needs_commit(inode, now)) {
+      hurried_.set(class_of(inode.attr));
+      hurry_.notify_all();
+    }
     const auto waiting = waits_for(core_.runtime(), co_await asio::this_coro::cancellation_state,
                                    [] { return "dirty data to be written back"; });
     co_await core_.dirty.changed().wait_for(
         core_.runtime(), std::min(until - now, source == Source::mapping ? kLookEvery : kRoomWaitMax));
-    if (core_.dirty.bytes() >= least && progress_at_ <= since) continue;
+    if (core_.dirty.bytes() >= least && progress_for(inode) <= since) continue;
     least = std::min(least, core_.dirty.bytes());
     since = core_.runtime().now();
   }
@@ -284,9 +313,9 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode, Sour
 }
 
 bool WriteBehind::makes_progress(const InodeState& inode, Time now) const {
-  return inode.progress.is_advancing(progress_at_, now) || inode.appending.expects_rest(now) ||
-         (now < progress_at_ + kUploadStallMax &&
-          std::ranges::count(std::views::values(waiting_pages_), inode.ino) > 0);
+  const auto progress_at = progress_for(inode);
+  return inode.progress.is_advancing(progress_at, now) || inode.appending.expects_rest(now) ||
+         (now < progress_at + kUploadStallMax && std::ranges::count(std::views::values(waiting_pages_), inode.ino) > 0);
 }
 
 memo::Head WriteBehind::head_of(const InodeState& inode, std::int64_t at) const {
@@ -305,11 +334,12 @@ void WriteBehind::take(const std::shared_ptr<InodeState>& inode, std::uint64_t o
   auto head = head_of(*inode, moment.wall);
   head.set_call(call);
   head.mutable_written()->set_is_undelegated(!inode->appending.is_on() && !core_.writers.may_write_behind(*inode));
-  const bool is_coded = core_.client.is_erasure_coded();
+  const bool is_coded = core_.client.is_erasure_coded(class_of(inode->attr));
   auto block_bytes = is_coded ? kCodedStreamBlockBytes : kStreamBlockBytes;
   // Only a slow link gets smaller blocks. A slow disk would have more to sync.
   if (moving_at_ > Time() && core_.runtime().now() < moving_at_ + kSlowLinkRememberedFor)
-    block_bytes = std::min(block_bytes, std::max(window_.block_bytes_max(), kWriteBlockBytes / (is_coded ? 1 : 4)));
+    block_bytes = std::min(block_bytes,
+                           std::max(queue_of(*inode).window.block_bytes_max(), kWriteBlockBytes / (is_coded ? 1 : 4)));
   inode->writing.set_stream_block_bytes(block_bytes);
   const auto part_bytes = std::min(block_bytes, kWriteBlockBytes);
   std::vector<std::shared_ptr<Upload>> full_blocks;
@@ -364,7 +394,9 @@ void WriteBehind::take_again(const std::shared_ptr<InodeState>& inode, const std
 void WriteBehind::taken(const std::shared_ptr<InodeState>& inode) {
   core_.dirty.recount(*inode);
   unsent_.notify_all();
-  if (inode->writing.unsent().bytes() + inode->written.bytes() >= core_.sizes.commit_bytes) commit_later(inode);
+  if (inode->writing.unsent().bytes() + inode->written.bytes() >=
+      std::min(core_.sizes.commit_bytes, dirty_limit_for(*inode) / 2))
+    commit_later(inode);
 }
 
 // ---- Blocks ----
@@ -379,7 +411,7 @@ void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::sha
   if (upload->state == Upload::State::stored) return;
   if (upload->block.empty()) {
     upload->hold = core_.client.hold_blocks();
-    upload->block = core_.client.new_block(inode->ino);
+    upload->block = core_.client.new_block(inode->ino, class_of(inode->attr));
     upload->unnamed = inode->writing.unnamed();
   }
   // A commit may name a small block at once.
@@ -389,8 +421,9 @@ void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::sha
   upload->state = Upload::State::storing;
   upload->error.reset();
   note_slow_uploads();
-  ++under_way_;
-  places_wanted_ += places_for(*upload);
+  auto& queue = queue_of(class_of_block(upload->block));
+  ++queue.under_way;
+  queue.places_wanted += places_for(*upload);
   core_.tasks.spawn("store a block", store_block(inode, upload, may_wait));
 }
 
@@ -400,7 +433,7 @@ bool WriteBehind::has_io_threads() const {
 
 /// If the holders of a block are full or down, those of another identifier may not be. A deleted identifier is refused
 /// for good.
-awaitable<Result<void>> WriteBehind::put(Ino ino, Upload& upload) {
+awaitable<Result<void>> WriteBehind::put(const InodeState& inode, Upload& upload) {
   constexpr int kIdentifiersTried = 8;
   for (int tried = 1;; ++tried) {
     const auto done = co_await core_.client.put_block(upload.block, upload.contents.join(), upload.crc);
@@ -408,8 +441,10 @@ awaitable<Result<void>> WriteBehind::put(Ino ino, Upload& upload) {
     if ((!is_deleted && done.code() != Errc::disk_full && done.code() != Errc::unavailable) ||
         tried == kIdentifiersTried || upload.is_pending || !core_.client.may_name(upload.block))
       co_return done;
-    auto other = core_.client.new_block(ino);
-    if (!is_deleted && core_.client.placement_cost(other) >= core_.client.placement_cost(upload.block)) co_return done;
+    auto other = core_.client.new_block(inode.ino, class_of(inode.attr));
+    if (!is_deleted && class_of_block(other) == class_of_block(upload.block) &&
+        core_.client.placement_cost(other) >= core_.client.placement_cost(upload.block))
+      co_return done;
     REACHED("put tries another identifier");
     upload.unnamed->push_back(std::exchange(upload.block, std::move(other)));
   }
@@ -417,14 +452,16 @@ awaitable<Result<void>> WriteBehind::put(Ino ino, Upload& upload) {
 
 awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload,
                                          bool may_wait) {
-  const auto ticket = window_.begin(upload->contents.size(), core_.runtime().now());
+  const auto number = class_of_block(upload->block);
+  auto& queue = queue_of(number);
+  const auto ticket = queue.window.begin(upload->contents.size(), core_.runtime().now());
   inode->progress.upload_begins(ticket.queued);
   const auto places = places_for(*upload);
   // Commits that wait for the upload must hear of its end, also if this task is cancelled.
   const AtEnd end([&] {
-    --under_way_;
-    places_wanted_ -= places;
-    window_.end(ticket);
+    --queue.under_way;
+    queue.places_wanted -= places;
+    queue.window.end(ticket);
     inode->progress.upload_ends();
     core_.dirty.changed().notify_all();
     if (upload->state == Upload::State::storing) {
@@ -439,24 +476,25 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
     std::tie(upload->contents, upload->crc) = std::move(joined);
   }
   if (may_wait && places < kPlacesPerLargePut) co_await plug_.wait(core_.runtime());
-  auto place = co_await places_.acquire(places);
+  auto place = co_await queue.places.acquire(places);
   // The bytes were written over meanwhile: only this task still has the upload.
   if (upload.use_count() == 1) co_return;
-  auto done = co_await put(inode->ino, *upload);
-  for (const auto since = core_.runtime().now(); done.code() == Errc::disk_full && co_await core_.trash.wait(since);) {
+  auto done = co_await put(*inode, *upload);
+  for (const auto since = core_.runtime().now();
+       done.code() == Errc::disk_full && co_await core_.trash.wait(number, since);) {
     REACHED("put waits for the trash");
-    progress_at_ = core_.runtime().now();
+    queue.progress_at = core_.runtime().now();
     core_.dirty.changed().notify_all();
-    done = co_await put(inode->ino, *upload);
+    done = co_await put(*inode, *upload);
   }
-  disks_full_ = done.code() == Errc::disk_full;
+  queue.disks_full = done.code() == Errc::disk_full;
   if (done) {
     upload->state = Upload::State::stored;
     if (!upload->sent) inode->progress.note_new_bytes();
-    progress_at_ = core_.runtime().now();
+    queue.progress_at = core_.runtime().now();
     slow_since_ = Time::max();
-    window_.note_stored(ticket, progress_at_);
-    inode->progress.note_stored(progress_at_);
+    queue.window.note_stored(ticket, queue.progress_at);
+    inode->progress.note_stored(queue.progress_at);
     co_return;
   }
   if (done.code() != Errc::unavailable) inode->progress.note_refusal();
@@ -469,7 +507,8 @@ std::shared_ptr<PendingBlocks> WriteBehind::store_behind(const std::shared_ptr<I
                                                          const std::vector<std::shared_ptr<Upload>>& uploads) {
   std::size_t bytes = 0;
   for (const auto& upload : uploads) bytes += upload->state == Upload::State::stored ? 0 : upload->contents.size();
-  if (bytes == 0 || bytes > kPendingBytesMax || disks_full_ || places_wanted_ >= kQueuedBeforePendingMax ||
+  const auto& queue = queue_of(*inode);
+  if (bytes == 0 || bytes > kPendingBytesMax || queue.disks_full || queue.places_wanted >= kQueuedBeforePendingMax ||
       core_.runtime().now() < closes_wait_until_ || core_.tasks.stopping() ||
       !core_.delegations.covers_contents(inode->ino))
     return nullptr;
@@ -524,7 +563,7 @@ awaitable<Result<void>> WriteBehind::stored(std::shared_ptr<InodeState> inode,
   for (const auto& upload : uploads) {
     // Each upload ahead in the queue, and each identifier that one tries, may take a whole timeout of its own.
     while (upload->state == Upload::State::storing) {
-      const auto until = std::max(since, progress_at_) + core_.client.timeout() + kLastPutWithin;
+      const auto until = std::max(since, progress_for(*inode)) + core_.client.timeout() + kLastPutWithin;
       if (runtime.now() >= until && core_.client.has_outage())
         co_return Error{Errc::unavailable, "no node has accepted a block within the timeout"};
       const auto waiting =
@@ -552,11 +591,11 @@ void WriteBehind::drop_unnamed(std::shared_ptr<Upload::Blocks> blocks) {
 awaitable<void> WriteBehind::drop(std::shared_ptr<Upload::Blocks> blocks) {
   // Uploads that are still under way note their blocks in the list when they end.
   while (blocks.use_count() > 1) co_await core_.runtime().sleep(kLookEvery);
-  std::map<ArcNumber, Upload::Blocks> by_arc;
-  for (auto& block : *blocks) by_arc[core_.client.arc_of_block(block)].push_back(std::move(block));
-  REACHED_IF(!by_arc.empty(), "last close proposes to delete blocks");
+  std::map<TableId, Upload::Blocks> by_table;
+  for (auto& block : *blocks) by_table[core_.client.table_of_block(block)].push_back(std::move(block));
+  REACHED_IF(!by_table.empty(), "last close proposes to delete blocks");
   // If this fails, garbage collection deletes the blocks.
-  for (auto& [arc, some] : by_arc) std::ignore = co_await core_.client.drop_blocks(arc, std::move(some));
+  for (auto& [table, some] : by_table) std::ignore = co_await core_.client.drop_blocks(table, std::move(some));
 }
 
 // ---- In the background ----
@@ -580,29 +619,35 @@ awaitable<void> WriteBehind::run() {
       co_await unsent_.wait();
       continue;
     }
-    bool hurry = co_await hurry_.wait_for(core_.runtime(), kLookEvery);
+    const bool hurry = co_await hurry_.wait_for(core_.runtime(), kLookEvery);
     note_slow_uploads();
-    commit_due(hurry);
+    if (hurry && is_cache_full()) hurried_.set();
+    commit_due(hurry ? std::exchange(hurried_, {}) : ClassSet());
   }
 }
 
 /// Blocks that share a slow link all end late, so their bytes count as progress while the nodes acknowledge them.
 void WriteBehind::note_slow_uploads() {
   const auto waits = core_.runtime().counts().of(kSlowUploadWaits);
-  if (std::exchange(slow_upload_waits_, waits) == waits || under_way_ == 0) return;
+  if (std::exchange(slow_upload_waits_, waits) == waits) return;
   const auto now = core_.runtime().now();
-  slow_since_ = std::min(slow_since_, now);
-  // Blocks that arrive but cannot be stored are sent again without end.
-  if (now < slow_since_ + window_.drain_time_max()) progress_at_ = moving_at_ = now;
+  for (auto& [number, queue] : queues_) {
+    if (queue.under_way == 0) continue;
+    slow_since_ = std::min(slow_since_, now);
+    // Blocks that arrive but cannot be stored are sent again without end.
+    if (now < slow_since_ + queue.window.drain_time_max()) queue.progress_at = moving_at_ = now;
+  }
 }
 
-void WriteBehind::commit_due(bool hurry) {
+void WriteBehind::commit_due(ClassSet hurried) {
   auto now = core_.runtime().now();
   for (const auto& [ino, inode] : core_.inodes.all()) {
     if (inode->writing.unsent().empty() || inode->background_commit.rests(now)) continue;
     // Without a lease the arc cannot ask this mount for its unsent bytes, and other mounts would read old contents.
     const bool lapsed = inode->writing.unsent().owes() && !core_.writers.may_write_behind(*inode);
-    if (hurry || lapsed || now - inode->writing.since() >= kCommitAge) commit_later(inode);
+    if (hurried[class_of(inode->attr)] || hurried[inode->dirty_class.value_or(class_of(inode->attr))] || lapsed ||
+        now - inode->writing.since() >= kCommitAge)
+      commit_later(inode);
   }
 }
 

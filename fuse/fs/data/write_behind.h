@@ -7,7 +7,9 @@
 // and is tried again by the next commit, unless it can never be stored (the file is gone, the session lost).
 // No arc gets an extent before its block is durable; never names a block again after an outcome was unknown.
 // Limits: CacheSizes::dirty_bytes of unsent data and its memos, then writers wait up to kRoomWaitMax or the timeout;
-// less on a slow link (UploadWindow); CacheSizes::puts large blocks on their way, or more small ones.
+// less on a slow link (UploadWindow); CacheSizes::puts large blocks on their way, or more small ones. Each storage
+// class has its own queue of blocks and its own share of the dirty data, so slow or full disks hold up only their
+// writers.
 
 #include <functional>
 #include <map>
@@ -98,6 +100,25 @@ class WriteBehind {
 
  private:
   enum class Progress { made, plan_again };
+  /// The blocks of one storage class that are on their way or wait for a place.
+  struct UploadQueue {
+    explicit UploadQueue(std::size_t all_places) : places(all_places) {}
+
+    Semaphore places;
+    UploadWindow window;
+    std::size_t under_way = 0;
+    std::size_t places_wanted = 0;   ///< They take so many places together.
+    Time progress_at = Time::min();  ///< A block was stored or moving then, or the trash was making room for one.
+    bool disks_full = false;         ///< The last block was refused for that.
+  };
+  UploadQueue& queue_of(ClassNumber number) const;
+  UploadQueue& queue_of(const InodeState& inode) const { return queue_of(class_of(inode.attr)); }
+  /// Returns when the blocks that a writer of this file may have to wait for last made progress.
+  Time progress_for(const InodeState& inode) const;
+  /// Returns how many bytes of dirty data and memos the file's class may have. A class leaves a third of what the
+  /// others do not use, like the dynamic thresholds of shared buffers in switches.
+  std::uint64_t dirty_limit_for(const InodeState& inode) const;
+  bool is_cache_full() const;
   /// What one call has written.
   struct Taken {
     std::uint64_t first_change = 0, offset = 0;
@@ -141,7 +162,7 @@ class WriteBehind {
   void store(const std::shared_ptr<InodeState>& inode, const std::shared_ptr<Upload>& upload, bool may_wait = false);
   /// Returns true if the bytes of large blocks are joined and checksummed off the event loop.
   bool has_io_threads() const;
-  awaitable<Result<void>> put(Ino ino, Upload& upload);
+  awaitable<Result<void>> put(const InodeState& inode, Upload& upload);
   awaitable<void> store_block(std::shared_ptr<InodeState> inode, std::shared_ptr<Upload> upload, bool may_wait);
   /// Gives up once no block at all was stored for the mount's timeout, counted from `since` at the earliest.
   awaitable<Result<void>> stored(std::shared_ptr<InodeState> inode, std::vector<std::shared_ptr<Upload>> uploads,
@@ -157,7 +178,7 @@ class WriteBehind {
   // In the background (write_behind.cc).
   awaitable<void> run();
   void note_slow_uploads();
-  void commit_due(bool hurry);
+  void commit_due(ClassSet hurried);
   void commit_later(const std::shared_ptr<InodeState>& inode);
   awaitable<void> commit_in_background(std::shared_ptr<InodeState> inode);
 
@@ -185,21 +206,17 @@ class WriteBehind {
   Core& core_;
   Compactor compactor_{core_};
   std::function<void(std::shared_ptr<InodeState>)> on_contended_;
-  Semaphore places_{core_.sizes.puts * kPlacesPerLargePut};
+  mutable std::map<ClassNumber, UploadQueue> queues_;  ///< Each is made at its first use.
   PutPlug plug_;
-  Ino last_pending_ = 0;  ///< This file was the last whose close did not wait for its blocks.
-  UploadWindow window_;
+  Ino last_pending_ = 0;                    ///< This file was the last whose close did not wait for its blocks.
   std::multimap<Time, Ino> waiting_pages_;  ///< Writes from mappings that wait for room, by their arrival.
   std::uint64_t slow_upload_waits_ = 0;
   Time slow_since_ = Time::max();  ///< Uploads have been slow since then, and no block was stored.
   Time moving_at_ = Time::min(), pending_moved_at_ = Time::min();
-  Time progress_at_ = Time::min();  ///< A block was stored or moving then, or the trash was making room for one.
-  bool disks_full_ = false;         ///< The last block was refused for that.
-  Time closes_wait_until_{};        ///< Pending blocks have failed lately.
-  std::size_t under_way_ = 0;       ///< Blocks on their way or waiting for a place.
-  std::size_t places_wanted_ = 0;   ///< They take so many places together.
-  Signal unsent_;                   ///< There is something to watch over.
-  Signal hurry_;                    ///< A writer waits for room.
+  Time closes_wait_until_{};  ///< Pending blocks have failed lately.
+  Signal unsent_;             ///< There is something to watch over.
+  Signal hurry_;              ///< A writer waits for room,
+  ClassSet hurried_;          ///< which commits of these classes would make.
 };
 
 }  // namespace chordfs::fs

@@ -151,7 +151,7 @@ awaitable<Result<DirectoryTraits>> Namespace::traits(Ino dir) {
   const auto& attr = answer.inode().attr();
   if (attr.type() != wire::FILE_DIRECTORY)
     co_return Error{Errc::not_directory, fmt::format("inode {:x} is not a directory", dir)};
-  DirectoryTraits traits{attr.mode(), attr.gid(), {}, attr.flags()};
+  DirectoryTraits traits{attr.mode(), attr.gid(), {}, attr.flags(), class_of(attr)};
   const auto& xattrs = answer.inode().xattrs();
   if (auto list = find_xattr(xattrs, kDefaultAcl); list != xattrs.end()) traits.default_acl = list->value();
   co_return traits;
@@ -185,6 +185,7 @@ awaitable<Result<wire::Inode>> Namespace::new_inode(Ino dir, NewObject object, C
   attr.set_nlink(is_directory ? 2 : 1);
   attr.set_rdev(object.rdev);
   attr.set_flags(parent.flags & (kFlagsInherited | (is_directory ? kFlagDirSync : 0)));
+  if (is_directory || object.type == wire::FILE_REGULAR) attr.set_storage_class(parent.storage_class);
   if (is_directory) attr.set_parent(dir);
   CO_TRY_VOID(hand_down(parent, caller.umask, inode));
   inode.set_target(std::move(object.target));

@@ -8,11 +8,11 @@
 namespace chordfs {
 
 awaitable<Result<Holders::Found>> Holders::of(wire::Extent extent) {
-  const auto arc = client_.arc_of_block(extent.block());
-  if (!tables_.contains(arc)) {
-    CO_TRY(tables_[arc], co_await fetch_table(client_, arc));
+  const auto id = client_.table_of_block(extent.block());
+  if (!tables_.contains(id)) {
+    CO_TRY(tables_[id], co_await fetch_table(client_, id));
   }
-  const auto& table = tables_[arc];
+  const auto& table = tables_[id];
   if (!table) co_return Found();
   Found found{table->layout_for(extent.block_length())};
   for (const auto& place : table->places(bucket_of(extent.block()), found.layout))
@@ -22,7 +22,7 @@ awaitable<Result<Holders::Found>> Holders::of(wire::Extent extent) {
 
 awaitable<Result<Holders::Found>> Holders::ask(RingClient& client, wire::Extent extent) {
   CO_TRY(auto wanted, co_await of(extent));
-  const auto table = tables_[client_.arc_of_block(extent.block())];
+  const auto table = tables_[client_.table_of_block(extent.block())];
   if (!table) co_return wanted;
   BlockShards block{.id = extent.block(), .bucket = bucket_of(extent.block())};
   for (const auto node : table->row_of(block.id).listed()) {

@@ -27,7 +27,7 @@ class Holders {
 
  private:
   Client& client_;
-  std::map<ArcNumber, std::shared_ptr<const PlacementTable>> tables_;
+  std::map<TableId, std::shared_ptr<const PlacementTable>> tables_;
 };
 
 }  // namespace chordfs

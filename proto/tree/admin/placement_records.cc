@@ -4,25 +4,32 @@
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/outcome.h"
 #include "proto/wire/placement_table.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs::tree {
 
 wire::QueryAnswer get_placement(const Records& records, const wire::GetPlacement& query) {
   wire::QueryAnswer answer;
   answer.set_level(level_of(records));
-  if (const auto value = records.get(placement_key()))
+  if (const auto value = records.get(placement_key(class_of(query))))
     CHECK(answer.mutable_placement()->ParseFromString(*value), "a placement table of {} bytes", value->size());
-  if (answer.placement().version() == query.known()) answer.clear_placement();
+  // An empty table tells a node that `chordfs recover` has taken back the one that it knows.
+  if (answer.mutable_placement()->version() == query.known()) answer.clear_placement();
   return answer;
 }
 
 wire::Answer put_placement(const OwnArc& own_arc, MutableRecords& records, const wire::PutPlacement& operation) {
   const auto& table = operation.placement();
-  if (table.arc() != own_arc.number || table.version() <= operation.replaces() || !PlacementTable::parse(table))
+  const auto id = table_in(table);
+  const auto classes = supports(level_of(records), feature::kStorageClasses) ? kClassesMax : 1;
+  if (id.arc() != own_arc.number || id.storage_class() >= classes || table.version() <= operation.replaces() ||
+      !PlacementTable::parse(table))
     return refusal(Errc::invalid, "the block placement table is malformed");
-  if (get_placement(records, {}).placement().version() != operation.replaces())
+  wire::GetPlacement query;
+  query.set_storage_class(id.storage_class());
+  if (get_placement(records, query).placement().version() != operation.replaces())
     return refusal(Errc::stale, "the block placement table was changed concurrently");
-  records.put(placement_key(), serialize(table));
+  records.put(placement_key(id.storage_class()), serialize(table));
   return {};
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Each arc keeps its placement table, and arc 0 keeps the roster. Leaders compute both, and the arc only makes sure
+// Each arc keeps its placement tables, and arc 0 keeps the roster. Leaders compute both, and the arc only makes sure
 // that a change replaces what its author has seen. These are pure functions over records; any thread.
 // Errors: stale; invalid.
 

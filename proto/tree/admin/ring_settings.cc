@@ -7,6 +7,7 @@
 #include "proto/tree/records/outcome.h"
 #include "proto/wire/features.h"
 #include "proto/wire/settings.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs::tree {
 
@@ -30,6 +31,12 @@ wire::Answer put_ring_settings(State& state, const wire::PutSettings& operation)
        !lists_snapshots(before)))
     return refusal(Errc::stale, "the ring's settings were changed concurrently");
   if (const auto good = check_settings(operation.settings()); !good) return refusal(good.code(), good.error().context);
+  if (supports(state.level(), feature::kStorageClasses)) {
+    if (const auto good = check_classes(operation.settings().classes()); !good)
+      return refusal(good.code(), good.error().context);
+    if (operation.settings().classes_size() < before.classes_size())
+      return refusal(Errc::invalid, "a storage class cannot be deleted");
+  }
   wire::Answer answer;
   auto& settings = *answer.mutable_settings() = operation.settings();
   // After `chordfs recover` nodes may know a number that this arc has lost. One from the clock is above that, too.

@@ -1,6 +1,7 @@
 #include "proto/tree/lifetime/trash.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "proto/base/bytes.h"
@@ -13,13 +14,11 @@
 #include "proto/wire/features.h"
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/steps.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs::tree {
 
 namespace {
-/// The letter and the time, before the key of a name or an inode.
-constexpr std::size_t kAgeBytes = 9;
-
 wire::Removals parse_removals(std::string_view value) {
   wire::Removals removals;
   CHECK(removals.ParseFromArray(value.data(), static_cast<int>(value.size())));
@@ -49,20 +48,27 @@ bool is_not_kept(State& state, std::uint64_t ino) {
   return inode && (inode->attr().flags() & kFlagNoDump) != 0;
 }
 
-wire::Amount load_trash_usage(const Records& records) {
-  const auto value = records.get(trash_usage_key());
+/// A directory has no blocks, and must stay for as long as anything that was in it.
+ClassNumber trash_class_of(const wire::Inode& inode) {
+  return inode.attr().type() == wire::FILE_REGULAR ? class_of(inode.attr()) : kDefaultClass;
+}
+
+wire::Amount load_trash_usage(const Records& records, ClassNumber storage_class) {
+  const auto value = records.get(trash_usage_key(storage_class));
   return value ? read_amount(*value) : wire::Amount();
 }
 
-void put_trash_usage(State& state, const wire::Amount& usage) {
-  if (is_zero(usage)) return state.records().erase(trash_usage_key());
+void add_trash_usage(State& state, ClassNumber storage_class, const wire::Amount& change) {
+  const auto usage = load_trash_usage(state.records(), storage_class) + change;
+  if (is_zero(usage)) return state.records().erase(trash_usage_key(storage_class));
   std::string value;
   append_amount(value, usage);
-  state.records().put(trash_usage_key(), std::move(value));
+  state.records().put(trash_usage_key(storage_class), std::move(value));
 }
 
-std::string age_key_of(const wire::Inode& inode) {
-  return trash_age_key(inode.kept_since(), inode_key(inode.attr().ino()));
+std::int64_t time_in_trash_age(std::string_view age_key) {
+  const auto end = age_key.size() - key_in_trash_age(age_key).size();
+  return static_cast<std::int64_t>(read_u64(age_key.substr(end - sizeof(std::int64_t))));
 }
 
 /// A name has made room for a later removal. If nothing else leads to its inode, that need not wait for its time.
@@ -111,6 +117,10 @@ void forget_removal(State& state, const wire::ForgetRemoval& step) {
 
 // ---- Inodes ----
 
+std::string age_key_of(const wire::Inode& inode) {
+  return trash_age_key(inode.kept_since(), inode_key(inode.attr().ino()), trash_class_of(inode));
+}
+
 void keep_inode(State& state, wire::Inode& inode, std::uint64_t dir) {
   if (!state.keeps_books() || is_not_kept(state, dir) || is_not_kept(state, inode.attr().ino())) return;
   inode.set_kept_names(inode.kept_names() + 1);
@@ -122,7 +132,7 @@ void move_to_trash(State& state, const wire::Inode& inode) {
   const auto key = age_key_of(inode);
   if (state.records().get(key)) return;
   put_number(state.records(), key, inode.attr().allocated());
-  put_trash_usage(state, load_trash_usage(state.records()) + wire::amount_of(inode.attr().allocated(), 1));
+  add_trash_usage(state, trash_class_of(inode), wire::amount_of(inode.attr().allocated(), 1));
 }
 
 void stop_keeping(State& state, wire::Inode& inode) {
@@ -130,7 +140,7 @@ void stop_keeping(State& state, wire::Inode& inode) {
   const auto key = age_key_of(inode);
   if (const auto bytes = state.records().get(key)) {
     state.records().erase(key);
-    put_trash_usage(state, load_trash_usage(state.records()) - wire::amount_of(read_u64(*bytes), 1));
+    add_trash_usage(state, trash_class_of(inode), wire::Amount() - wire::amount_of(read_u64(*bytes), 1));
   }
   inode.clear_kept_since();
   state.touched(inode);
@@ -139,16 +149,17 @@ void stop_keeping(State& state, wire::Inode& inode) {
 
 wire::Answer expire(State& state, const wire::Expire& operation) {
   std::vector<std::string> old;
-  state.records().scan(trash_age_key(0), trash_age_key(std::max<std::int64_t>(operation.before(), 0)),
+  state.records().scan(trash_age_key(0, {}, class_of(operation)),
+                       trash_age_key(std::max<std::int64_t>(operation.before(), 0), {}, class_of(operation)),
                        [&](std::string_view key, std::string_view) {
                          old.emplace_back(key);
                          return old.size() < kExpiredAtOnce;
                        });
   std::size_t extents_left = kExtentsPerPortion;
   for (const auto& age : old) {
-    const auto key = age.substr(kAgeBytes);
+    const std::string key(key_in_trash_age(age));
     if (key.starts_with('k')) {
-      if (!planted(Defect::removal_stays)) erase_removal(state, key, static_cast<std::int64_t>(number_in(age)));
+      if (!planted(Defect::removal_stays)) erase_removal(state, key, time_in_trash_age(age));
       state.records().erase(age);
       continue;
     }
@@ -167,15 +178,29 @@ wire::Answer expire(State& state, const wire::Expire& operation) {
 // ---- Queries ----
 
 wire::TrashUsage trash_usage(const Records& records) {
-  const auto kept = load_trash_usage(records);
   wire::TrashUsage usage;
-  usage.set_inodes(files_of(kept));
-  usage.set_bytes(bytes_of(kept));
-  const auto range = keys_with_prefix("z");
-  records.scan(range.from, range.to, [&](std::string_view key, std::string_view) {
-    usage.set_oldest(static_cast<std::int64_t>(number_in(key)));
-    return false;
-  });
+  const auto all = keys_with_prefix("z");
+  // Each scan finds the oldest entry of the next list that has any.
+  for (ClassNumber next = 0; next < kClassesMax;) {
+    const auto from = std::exchange(next, kClassesMax);
+    records.scan(trash_age_key(0, {}, from), all.to, [&](std::string_view key, std::string_view) {
+      const auto oldest = time_in_trash_age(key);
+      auto& part = *usage.add_classes();
+      for (auto number = from; number < kClassesMax; ++number)
+        if (key.starts_with(trash_age_key(oldest, {}, number))) {
+          part.set_storage_class(number);
+          next = number + 1;
+        }
+      const auto kept = load_trash_usage(records, part.storage_class());
+      part.set_inodes(files_of(kept));
+      part.set_bytes(bytes_of(kept));
+      part.set_oldest(oldest);
+      usage.set_inodes(usage.inodes() + part.inodes());
+      usage.set_bytes(usage.bytes() + part.bytes());
+      usage.set_oldest(usage.has_oldest() ? std::min(usage.oldest(), oldest) : oldest);
+      return false;
+    });
+  }
   return usage;
 }
 

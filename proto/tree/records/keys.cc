@@ -232,8 +232,12 @@ std::string settings_key() {
 std::string ring_settings_key() {
   return "s";
 }
-std::string placement_key() {
-  return "g";
+static std::string with_class(std::string key, ClassNumber storage_class) {
+  if (storage_class != kDefaultClass) key.push_back(static_cast<char>(0x80U | storage_class));
+  return key;
+}
+std::string placement_key(ClassNumber storage_class) {
+  return with_class("g", storage_class);
 }
 std::string roster_key() {
   return "n";
@@ -252,11 +256,16 @@ std::string removals_key(std::uint64_t dir) {
 std::string removals_key(std::uint64_t dir, std::string_view name) {
   return key_of("k", dir, name);
 }
-std::string trash_age_key(std::int64_t at, std::string_view key) {
-  return key_of("z", static_cast<std::uint64_t>(at)).append(key);
+std::string trash_age_key(std::int64_t at, std::string_view key, ClassNumber storage_class) {
+  return key_of(with_class("z", storage_class), static_cast<std::uint64_t>(at)).append(key);
 }
-std::string trash_usage_key() {
-  return "u";
+std::string_view key_in_trash_age(std::string_view age_key) {
+  // No time since 1970 has its top bit set.
+  const bool has_class = age_key.size() > 1 && (static_cast<unsigned char>(age_key[1]) & 0xf0U) == 0x80U;
+  return age_key.substr(std::min(age_key.size(), 1 + sizeof(std::int64_t) + (has_class ? 1 : 0)));
+}
+std::string trash_usage_key(ClassNumber storage_class) {
+  return with_class("u", storage_class);
 }
 std::string sum_key(std::uint64_t dir) {
   return key_of("J", dir);

@@ -7,6 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "proto/wire/table_id.h"
+
 namespace chordfs::tree {
 
 /// Keys in [from, to).
@@ -98,7 +100,7 @@ std::string revoked_counter_key();
 /// Stands there once a node's key was revoked.
 std::string listed_only_key();
 std::string ring_settings_key();
-std::string placement_key();
+std::string placement_key(ClassNumber storage_class = kDefaultClass);
 std::string roster_key();
 /// The names of an inode besides the one in its record (inode_names.h).
 std::string further_names_key(std::uint64_t ino);
@@ -106,8 +108,11 @@ std::string further_name_key(std::uint64_t ino, std::uint64_t dir, std::uint64_t
 // The trash (trash.h): removals of a name; all that is there by age, with the key of a name or an inode; its usage.
 std::string removals_key(std::uint64_t dir);
 std::string removals_key(std::uint64_t dir, std::string_view name);
-std::string trash_age_key(std::int64_t at, std::string_view key = {});
-std::string trash_usage_key();
+/// Each storage class has its own list by age, and its own usage. All lists follow that of the default class.
+std::string trash_age_key(std::int64_t at, std::string_view key = {}, ClassNumber storage_class = kDefaultClass);
+/// Returns the key of the name or inode. It is empty if `age_key` is too short.
+std::string_view key_in_trash_age(std::string_view age_key);
+std::string trash_usage_key(ClassNumber storage_class = kDefaultClass);
 // Sums (sums.h): of a directory; what another arc has told of it; that it has news; the last version of a note.
 std::string sum_key(std::uint64_t dir);
 std::string told_sum_key(std::uint64_t dir, std::uint32_t arc);

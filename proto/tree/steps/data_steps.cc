@@ -246,6 +246,23 @@ Outcome StepRunner::set_attr(const wire::SetAttr& step) {
   return {};
 }
 
+Outcome StepRunner::set_class(const wire::SetClass& step) {
+  if (step.storage_class() >= kClassesMax) return refusal(Errc::invalid, "there is no such storage class");
+  TRY_VOID(check_present(step.ino()));
+  if (step.is_root()) TRY_VOID(check_directory(step.ino()));
+  TRY_VOID(check_writer(step.ino()));
+  auto& inode = *state_.bare_inode(step.ino());
+  auto& attr = *inode.mutable_attr();
+  // The trash finds an inode by its class.
+  if (attr.nlink() == 0) return refusal(Errc::not_found, "the file or directory was removed");
+  // A walk that began before the directory got a class of its own must not undo that.
+  if (attr.is_class_root() && !step.has_is_root()) return {};
+  attr.set_storage_class(step.storage_class());
+  attr.set_is_class_root(step.is_root());
+  state_.changed(inode);
+  return {};
+}
+
 void StepRunner::truncate(wire::Inode& inode, std::uint64_t size) {
   // As on ext4, a truncation that does not extend the file also frees what was preallocated beyond its end.
   if (size <= inode.attr().size()) release_preallocated(state_, inode, {size, kFileBytesMax});

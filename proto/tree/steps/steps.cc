@@ -128,6 +128,9 @@ Outcome StepRunner::dispatch(const wire::Step& step) {
     case wire::Step::kFlagPartition:
       if (supports(state_.level(), feature::kPartitionFlags)) return flag_partition(step.flag_partition());
       break;
+    case wire::Step::kSetClass:
+      if (supports(state_.level(), feature::kStorageClasses)) return set_class(step.set_class());
+      break;
     case wire::Step::kOwn:
     case wire::Step::kReserve:
     case wire::Step::kHoldEntry:

@@ -55,6 +55,7 @@ class StepRunner {
   Outcome run_newer(const wire::Step& step);
   Outcome hold_entry(const wire::HoldEntry& step);
   Outcome set_quota(const wire::SetQuota& step);
+  Outcome set_class(const wire::SetClass& step);
   Outcome set_ceiling(const wire::SetCeiling& step);
   Outcome mark_directory(const wire::MarkDirectory& step);
   Outcome check_directory(std::uint64_t dir);

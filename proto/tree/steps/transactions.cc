@@ -35,7 +35,7 @@ bool takes_locks(const wire::Step& step) {
 /// Steps that cannot be prepared: they take no locks, and could still be refused after the transaction is decided.
 bool stands_alone(const wire::Step& step) {
   return step.has_allocate() || step.has_partition_directory() || step.has_set_lock() || step.has_set_quota() ||
-         step.has_set_ceiling() || step.has_mark_directory();
+         step.has_set_ceiling() || step.has_mark_directory() || step.has_set_class();
 }
 
 /// Applies a part that was checked when it took its locks. Steps without locks may have lost what they were about

@@ -405,7 +405,7 @@ TEST_F(CopiesTest, PutThatMissedTheLearnerMakesItIncomplete) {
   it->known.index = 2;
   for (int block = 0; block < 300; ++block) it->place(0, block, 20'000);
   Request refused;  // Node 3 is told that the block was dropped. So it refuses the put, and misses it.
-  refused.header.mutable_drop_block()->set_arc(kArc);
+  refused.header.mutable_drop_block()->set_table(kArc);
   refused.header.mutable_drop_block()->add_blocks(CopiesWorld::id(999));
   refused.header.mutable_drop_block()->set_passed_on(true);
   ASSERT_TRUE(it->call(3, std::move(refused)));

@@ -29,7 +29,7 @@ class CopiesWorld::NodeProgram final : public Program {
     hooks.last_heard = [](const Uuid&) { return Time(); };
     copies_ = std::make_unique<Copies>(runtime_, *blocks_, std::move(hooks));
     copies_->start();
-    blocks_->on_change([this](ArcNumber arc) { copies_->changed(arc); });
+    blocks_->on_change([this](TableId table) { copies_->changed(table.arc()); });
     scrubber_.emplace(runtime_, *blocks_).start();
     copies_->changed(kArc);
     transport_.serve([this](Request request, Sender) { return serve(std::move(request)); });
@@ -57,18 +57,18 @@ class CopiesWorld::NodeProgram final : public Program {
       if (put.passed_on()) {
         CO_TRY_VOID(co_await copies_->put_here(std::move(put), std::move(request.payload)));
       } else {
-        CO_TRY_VOID(co_await copies_->put(put.arc(), put.block(), std::move(request.payload), put.crc()));
+        CO_TRY_VOID(co_await copies_->put(put.table(), put.block(), std::move(request.payload), put.crc()));
       }
     } else if (request.header.has_get_block()) {
       const auto& get = request.header.get_block();
-      CO_TRY(auto part, co_await copies_->get(get.arc(), get.block(), get.offset(), get.length(),
+      CO_TRY(auto part, co_await copies_->get(get.table(), get.block(), get.offset(), get.length(),
                                               get.here() ? Copies::Look::here : Copies::Look::anywhere));
       reply.header.mutable_block()->set_crc(crc32c(part.bytes.view()));
       reply.header.mutable_block()->set_block_length(part.block_length);
       reply.payload = std::move(part.bytes);
     } else if (request.header.has_drop_block()) {
       const auto& drop = request.header.drop_block();
-      CO_TRY_VOID(co_await copies_->drop(drop.arc(), {drop.blocks().begin(), drop.blocks().end()},
+      CO_TRY_VOID(co_await copies_->drop(drop.table(), {drop.blocks().begin(), drop.blocks().end()},
                                          drop.passed_on() ? Copies::Drop::passed_on : Copies::Drop::everywhere));
     } else if (request.header.has_block_sums()) {
       CO_TRY(*reply.header.mutable_block_sums(), co_await copies_->sums(request.header.block_sums()));
@@ -166,7 +166,7 @@ Result<Reply> CopiesWorld::call(int to, Request request, Duration timeout) {
 Request CopiesWorld::put_request(int block, std::size_t size) {
   Request request;
   auto& put = *request.header.mutable_put_block();
-  put.set_arc(kArc);
+  put.set_table(kArc);
   put.set_block(id(block));
   put.set_crc(crc32c(contents(block, size)));
   request.payload = Bytes::take(contents(block, size));
@@ -181,7 +181,7 @@ Result<void> CopiesWorld::put(int to, int block, std::size_t size) {
 Result<std::string> CopiesWorld::get(int from, int block, bool here) {
   Request request;
   auto& get = *request.header.mutable_get_block();
-  get.set_arc(kArc);
+  get.set_table(kArc);
   get.set_block(id(block));
   get.set_length(kBlockBytesMax);
   get.set_here(here);
@@ -191,7 +191,7 @@ Result<std::string> CopiesWorld::get(int from, int block, bool here) {
 
 Result<void> CopiesWorld::drop(int at, std::vector<int> dropped) {
   Request request;
-  request.header.mutable_drop_block()->set_arc(kArc);
+  request.header.mutable_drop_block()->set_table(kArc);
   for (int block : dropped) request.header.mutable_drop_block()->add_blocks(id(block));
   TRY_VOID(call(at, std::move(request)));
   return {};

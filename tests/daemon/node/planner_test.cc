@@ -93,6 +93,20 @@ class Planning {
   ArcNumber arcs_;
 };
 
+TEST(Planner, AnIneligibleNodeKeepsItsSlotsOnlyIfNoOtherCanTakeThem) {
+  Planning ring(2);
+  for (int node = 0; node < 4; ++node) ring.add(1'000);
+  ring.replan();
+  const auto disqualify = [&](int node) {
+    ring.roster.mutable_nodes(node)->set_weight(0);
+    ring.roster.mutable_nodes(node)->set_is_ineligible(true);
+    ring.replan();
+    return ring.slots()[ring.roster.nodes(node).peer().node()];
+  };
+  EXPECT_EQ(disqualify(0), 0);
+  EXPECT_EQ(disqualify(1), 2 * kBuckets);
+}
+
 /// Returns the identity of the holder of every fragment slot.
 std::vector<std::string> fragment_holders(const Planning& ring) {
   std::vector<std::string> holders;

@@ -12,7 +12,7 @@ TEST(BlockName, ParsesItsOwnFileName) {
   EXPECT_EQ(kName.file(), "00000005303132333435363738396162636465666768696a6b6c6d6e");
   auto parsed = BlockName::parse(kName.file());
   ASSERT_TRUE(parsed);
-  EXPECT_EQ(parsed->arc, 5U);
+  EXPECT_EQ(parsed->table, TableId(5));
   EXPECT_EQ(parsed->id, kName.id);
 }
 

@@ -146,7 +146,7 @@ TEST_F(BlockStoreTest, ListsInOrderAndCounts) {
   EXPECT_LT(last, position_in_arc(rest.blocks[0].name.id));
   EXPECT_EQ(blocks->usage(kArc).bytes, 6U);
   EXPECT_EQ(blocks->usage(kArc).blocks, 3U);
-  EXPECT_EQ(blocks->arcs(), (std::vector<ArcNumber>{kArc}));
+  EXPECT_EQ(blocks->tables(), (std::vector<TableId>{kArc}));
   EXPECT_TRUE(blocks->usage(kArc + 1).is_empty());
 }
 
@@ -203,7 +203,7 @@ TEST_F(BlockStoreTest, EraseRepeatsAndForgets) {
   EXPECT_TRUE(erase({id(1)}));
   EXPECT_TRUE(erase({id(1)}));
   EXPECT_EQ(get(1).code(), Errc::no_block);
-  EXPECT_TRUE(blocks->arcs().empty());
+  EXPECT_TRUE(blocks->tables().empty());
 }
 
 TEST_F(BlockStoreTest, EraseArcLeavesOtherArcs) {
@@ -214,7 +214,7 @@ TEST_F(BlockStoreTest, EraseArcLeavesOtherArcs) {
   }
   ASSERT_TRUE(runtime.run(blocks->put(kArc + 1, id(1), Bytes::copy("x"), crc32c("x"))));
   EXPECT_TRUE(erase(ids));
-  EXPECT_EQ(blocks->arcs(), (std::vector<ArcNumber>{kArc + 1}));
+  EXPECT_EQ(blocks->tables(), (std::vector<TableId>{kArc + 1}));
   EXPECT_EQ(platter.files().size(), 1U);
 }
 
@@ -377,7 +377,7 @@ TEST_F(BlockStoreTest, EraseOvertakesNoPut) {
   runtime.settle();
   tasks.spawn("erase", wait(blocks->erase(kArc, {id(1)})));
   runtime.run(tasks.join());
-  EXPECT_TRUE(blocks->arcs().empty());
+  EXPECT_TRUE(blocks->tables().empty());
   EXPECT_TRUE(platter.files().empty());
 }
 

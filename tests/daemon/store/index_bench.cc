@@ -29,7 +29,7 @@ awaitable<Result<void>> add(BlockStore& store, std::vector<BlockName> names, boo
       for (const auto& name : names) index.set(name, BlockEntry{.length = 1});
     });
   CO_TRY_VOID(co_await at_once(runtime, names.size(), names.size(), [&](std::size_t i) {
-    return store.put(names[i].arc, names[i].id, Bytes::take("x"), crc32c("x"));
+    return store.put(names[i].table, names[i].id, Bytes::take("x"), crc32c("x"));
   }));
   co_return co_await store.annotate([names](IndexEdit& index) {
     for (const auto& name : names) index.set_unconfirmed(name, false);
@@ -44,7 +44,7 @@ void fill(const std::filesystem::path& directory, std::uint32_t count, bool with
   CHECK(runtime.run(store.open()));
   // The blocks are added arc by arc, so that RocksDB has little to merge.
   std::vector<std::vector<std::uint32_t>> arcs(std::size_t{1} << kArcBits);
-  for (std::uint32_t number = 0; number < count; ++number) arcs[name_of(number).arc].push_back(number);
+  for (std::uint32_t number = 0; number < count; ++number) arcs[name_of(number).table.arc()].push_back(number);
   for (const auto& numbers : arcs)
     for (std::size_t next = 0; next < numbers.size();) {
       std::vector<BlockName> names;

@@ -88,7 +88,7 @@ TEST(FragmentFile, HasTheDocumentedNameAndHeader) {
   EXPECT_EQ(hex(bytes.substr(0, 40)), "4368426c0003" + name.file() + "00020001");
   EXPECT_EQ(read_u32(bytes.substr(40)), block.block_crc);
   EXPECT_EQ(BlockHeader::decode(name, bytes)->length, 0x9000U);
-  EXPECT_EQ(BlockHeader::decode({name.arc, name.id, {{4, 2}, 4}}, bytes).code(), Errc::corrupt);
+  EXPECT_EQ(BlockHeader::decode({name.table, name.id, {{4, 2}, 4}}, bytes).code(), Errc::corrupt);
 }
 
 }  // namespace

@@ -28,8 +28,8 @@ class DelayedClient final : public ForwardingClient {
                                               std::uint32_t length) override {
     return delayed(ForwardingClient::copy_block(std::move(block), std::move(from), offset, length));
   }
-  awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks) override {
-    return delayed(ForwardingClient::drop_blocks(arc, std::move(blocks)));
+  awaitable<Result<void>> drop_blocks(TableId table, std::vector<std::string> blocks) override {
+    return delayed(ForwardingClient::drop_blocks(table, std::move(blocks)));
   }
 
  private:

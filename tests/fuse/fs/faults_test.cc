@@ -233,7 +233,7 @@ TEST_F(Faults, BlockThatIsDeletedBeforeItIsStoredGetsAnotherIdentifier) {
 TEST_F(Faults, FallocateCountsTheFreeSpaceOfSlowNodes) {
   struct ClientOfSlowNode : ForwardingClient {
     using ForwardingClient::ForwardingClient;
-    awaitable<Result<RingSpace>> recent_space() override { co_return RingSpace(); }
+    awaitable<Result<RingSpace>> recent_space(ClassNumber) override { co_return RingSpace(); }
   } client(a.client());
   FileSystem files(client);
   const auto ino = a.make_file(root, "f").ino();

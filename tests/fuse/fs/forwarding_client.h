@@ -36,7 +36,7 @@ class ForwardingClient : public Client {
   std::uint64_t lease_stamp(ArcNumber arc) override { return client_.lease_stamp(arc); }
   bool has_quotas() const override { return client_.has_quotas(); }
   int placement_cost(std::string_view block) override { return client_.placement_cost(block); }
-  bool is_erasure_coded() const override { return client_.is_erasure_coded(); }
+  bool is_erasure_coded(ClassNumber number) const override { return client_.is_erasure_coded(number); }
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc = {}) override {
     return client_.put_block(std::move(block), std::move(contents), crc);
   }
@@ -48,8 +48,8 @@ class ForwardingClient : public Client {
                                               std::uint32_t length) override {
     return client_.copy_block(std::move(block), std::move(from), offset, length);
   }
-  awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks) override {
-    return client_.drop_blocks(arc, std::move(blocks));
+  awaitable<Result<void>> drop_blocks(TableId table, std::vector<std::string> blocks) override {
+    return client_.drop_blocks(table, std::move(blocks));
   }
   bool relaxed() const override { return client_.relaxed(); }
   awaitable<Result<void>> sync(ArcNumber arc) override { return client_.sync(arc); }

@@ -29,13 +29,13 @@ class BlockHealthTest : public testing::Test {
   }
 
   BlockHealth health() const {
-    std::map<std::string, const wire::BlockStatus::Arc*> said;
+    std::map<std::string, const wire::BlockStatus::Survey*> said;
     for (std::size_t i = 0; i < surveys.size(); ++i) said[table.nodes[i].peer().node()] = &surveys.at(i);
     return {table, said};
   }
 
   PlacementTable table;
-  std::array<wire::BlockStatus::Arc, 6> surveys;
+  std::array<wire::BlockStatus::Survey, 6> surveys;
 };
 
 TEST_F(BlockHealthTest, ANodeThatReachesFewOthersCostsOneFragment) {

@@ -26,6 +26,51 @@ TEST(Safety, AChangeNamesTheZoneThatItGivesUp) {
   EXPECT_EQ(given_up(after, before), std::vector<std::string>());
 }
 
+/// Class 1 has three replicas on the first nodes, which have an SSD.
+ClusterMap map_with_ssds(std::string_view zones, std::size_t ssds) {
+  auto map = map_of(zones);
+  extend_classes(map.classes, 2);
+  map.classes[1].set_tag("ssd");
+  map.classes[1].set_replicas(3);
+  for (std::size_t node = 0; node < map.nodes.size(); ++node) {
+    auto& space = *map.nodes[node].tags.Add();
+    space.set_tag(node < ssds ? "ssd" : "hdd");
+    space.set_weight(100);
+  }
+  return map;
+}
+
+TEST(Safety, IsThatOfTheWeakestClassThatHasData) {
+  auto map = map_with_ssds("aaabc", 3);
+  EXPECT_EQ(safety_of(map).data.zones, 2);
+  map.classes[1].set_has_data(true);
+  EXPECT_EQ(safety_of(map).data, (Tolerance{2, 2, 0}));
+  map.classes[1].set_replicas(1);
+  EXPECT_EQ(safety_of(map).data.nodes, 0);
+}
+
+TEST(Safety, NoClassIsSaferThanTheMetadata) {
+  auto map = map_with_ssds(".....", 5);
+  map.classes[1].set_replicas(5);
+  EXPECT_EQ(safety_of(map, 1).data.nodes, 2);
+}
+
+TEST(Safety, AShrinkingMustLeaveEachClassItsNodesAndItsSpace) {
+  const auto check = [](std::size_t ssds, std::size_t leaver, double stored_bytes) {
+    const auto before = map_with_ssds(".....", ssds);
+    auto after = before;
+    after.nodes[leaver].state = ClusterNode::State::leaving;
+    StoredBytes stored;
+    stored.of_class[1][0] = stored_bytes;
+    return check_shrinking(before, after, stored).code();
+  };
+  EXPECT_EQ(check(3, 4, 90), Errc::ok);
+  EXPECT_EQ(check(3, 0, 0), Errc::not_permitted);
+  EXPECT_EQ(check(4, 0, 90), Errc::ok);
+  EXPECT_EQ(check(4, 0, 110), Errc::not_permitted);
+  EXPECT_EQ(check(1, 0, 0), Errc::invalid);
+}
+
 TEST(ClusterMap, NodesOfOneHostCountASharedFilesystemOnce) {
   std::vector<wire::Status> statuses(2);
   for (auto& status : statuses) {

@@ -80,7 +80,7 @@ class MockHolders : public StoreBed, public Transport {
   Nodes missed;
   std::shared_ptr<PlacementTable> table;
   ScriptedArc arc{runtime};
-  TableCache tables{arc, true, [](ArcNumber, const TablePtr&) {}};
+  TableCache tables{arc, true, [](TableId, const TablePtr&) {}};
   RingClient client{runtime, *this, {}};
   BlockPeers peers{client,
                    {},

@@ -189,7 +189,7 @@ TEST_F(DiskCommands, AStartCompletesTheFailedAdoptionOfAStartButNotOfACommand) {
 
 TEST_F(DiskCommands, ADiskOfAnotherNodeOrRingIsNotUsed) {
   EXPECT_EQ(disks().set_owner({.ring = Uuid(1, 2), .node = owner.node}).code(), Errc::not_permitted);
-  runtime.run(disks().find(kA)->write_owner({.ring = owner.ring, .node = Uuid(2, 2)}));
+  EXPECT_TRUE(runtime.run(disks().find(kA)->write_owner({.ring = owner.ring, .node = Uuid(2, 2)})));
   reboot();
   runtime.advance(10s);
   EXPECT_TRUE(ls("/a").failure().contains("has adopted it"));
@@ -278,7 +278,7 @@ TEST_F(DiskCommands, ANewDatabaseLeavesOutLostDisksButKeepsItsOwnList) {
 
 TEST_F(DiskCommands, MarkersAreStampedWithTheRingAtAStartAndAfterAJoin) {
   for (const bool restarts : {false, true}) {
-    runtime.run(disks().find(kB)->write_owner({}));
+    EXPECT_TRUE(runtime.run(disks().find(kB)->write_owner({})));
     ASSERT_TRUE(runtime.run(disks().read_marker("/b")).value()->owner.ring.empty());
     restarts ? reboot() : runtime.run(disks().write_owner());
     EXPECT_EQ(runtime.run(disks().read_marker("/b")).value()->owner, owner);
@@ -345,7 +345,7 @@ TEST_F(DiskFailures, AReadOnlyDiskThatGetsWorseIsNotAwaitedAnew) {
   skip(1min);
   ASSERT_TRUE(ls("/a").read_only());
   const auto surveys = std::make_shared<int>();
-  store->on_change([surveys](ArcNumber) { ++*surveys; });
+  store->on_change([surveys](TableId) { ++*surveys; });
   set_state("/a", VolumeState::broken);
   EXPECT_EQ(store->usage().missing, 1U);
   EXPECT_GT(*surveys, 0);
@@ -408,7 +408,7 @@ TEST_F(DiskFailures, AnUnmountedDiskComesBackWithItsBlocks) {
     EXPECT_EQ(df().total, 2 * kDiskBytes);
     EXPECT_EQ(store->usage().missing, 1U);
     const auto surveys = std::make_shared<int>();
-    store->on_change([surveys](ArcNumber) { ++*surveys; });
+    store->on_change([surveys](TableId) { ++*surveys; });
     set_state("/a", VolumeState::mounted);
     EXPECT_EQ(store->usage().blocks, 1U);
     EXPECT_GT(*surveys, 0);

@@ -243,7 +243,7 @@ TEST(Repair, EachKindOfTransferHasItsPriorityAndCountsItsBytes) {
     EXPECT_EQ(seen, std::set{priority});
     EXPECT_EQ(waiting.paused(), cause == leave);
     EXPECT_EQ(waiting.move_bytes() > 0, moves);
-    EXPECT_EQ(buckets_in(waiting.arcs(0).moving()).any(), moves);
+    EXPECT_EQ(buckets_in(waiting.surveys(0).moving()).any(), moves);
     EXPECT_NE(waiting.stalled(), "");
     bed.wait(10s);
     EXPECT_EQ(bed.status(node).bytes_fetched(), waiting.move_bytes() + waiting.repair_bytes());
@@ -283,7 +283,7 @@ TEST(Repair, ARingIsNearlyFullOnlyWhileNoDiskIsMissing) {
   for (const auto state : {VolumeState::unmounted, VolumeState::mounted}) {
     bed.ring.disk(1).set_state(further_disk(0), state);
     bed.wait(20s);
-    EXPECT_EQ(bed.service(0).is_ring_nearly_full(), state == VolumeState::mounted);
+    EXPECT_EQ(bed.service(0).is_ring_nearly_full(kDefaultClass), state == VolumeState::mounted);
   }
 }
 

@@ -226,7 +226,7 @@ TEST(BlockWrites, AMountAvoidsAFullHolderForAWhileAndASilentOne) {
     };
     bed.ring.disk(3).fill(Room::blocks, 0);
     expect_avoided(true);
-    EXPECT_EQ(client.is_erasure_coded(), layout.is_coded());
+    EXPECT_EQ(client.is_erasure_coded(kDefaultClass), layout.is_coded());
     bed.ring.disk(3).unfill();
     bed.wait(11s);
     expect_avoided(false);

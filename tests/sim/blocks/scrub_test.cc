@@ -282,7 +282,7 @@ TEST_F(Scrub, RereadsAMarkedBlockHourlyInTheEnd) {
   skip(59min);
   EXPECT_EQ(ls("/data").damaged(), 1U);
   const auto surveys = std::make_shared<int>();
-  store->on_change([surveys](ArcNumber) { ++*surveys; });
+  store->on_change([surveys](TableId) { ++*surveys; });
   skip(1min);
   EXPECT_EQ(ls("/data").damaged(), 0U);
   EXPECT_GT(*surveys, 0);

@@ -17,9 +17,9 @@ TEST(BlockReport, CountsArcsThatLackFragmentsUntilTheRepair) {
     EXPECT_EQ(status.arcs_at_risk(), count);
     EXPECT_EQ(status.arcs_lacking(), count);
     EXPECT_EQ(status.arcs_moving(), count);
-    EXPECT_EQ(status.arcs(0).margins().empty(), count == 0);
-    EXPECT_EQ(buckets_in(status.arcs(0).lacking()).count(), count);
-    EXPECT_FALSE(status.arcs(0).has_lost_blocks());
+    EXPECT_EQ(status.surveys(0).margins().empty(), count == 0);
+    EXPECT_EQ(buckets_in(status.surveys(0).lacking()).count(), count);
+    EXPECT_FALSE(status.surveys(0).has_lost_blocks());
   };
   bed.ring.disk(node).fill(Room::copies, 0);
   bed.damage(node);
@@ -32,18 +32,18 @@ TEST(BlockReport, CountsArcsThatLackFragmentsUntilTheRepair) {
   EXPECT_EQ(bed.get_from(node), Errc::corrupt);
   bed.wait(10s);
   EXPECT_TRUE(std::ranges::any_of(bed.ring.serving_nodes(),
-                                  [&](auto each) { return bed.status(each).arcs(0).has_lost_blocks(); }));
+                                  [&](auto each) { return bed.status(each).surveys(0).has_lost_blocks(); }));
 }
 
 TEST(BlockReport, VouchesForNothingBetweenDamageAndTheNextSurvey) {
   BlockBed bed;
   bed.write_file();
-  EXPECT_EQ(bed.status(0).arcs(0).epoch(), bed.ring.table(0)->epoch);
+  EXPECT_EQ(bed.status(0).surveys(0).epoch(), bed.ring.table(0)->epoch);
   const Refusal refusal(bed, &wire::Request::has_buckets, Errc::stale);
   bed.damage(0);
   EXPECT_EQ(bed.get_from(0), Errc::ok);
   bed.wait(2s);
-  EXPECT_EQ(bed.status(0).arcs(0).epoch(), 0U);
+  EXPECT_EQ(bed.status(0).surveys(0).epoch(), 0U);
   EXPECT_EQ(bed.status(0).arcs_lacking(), 1U);
 }
 
@@ -53,7 +53,7 @@ TEST(BlockReport, AMissedPutIsOwedThroughSurveysAndARestart) {
   const auto owed = [&] {
     Buckets buckets;
     for (const auto& status : {bed.status(0), bed.status(1)})
-      for (const auto& one : status.arcs(0).owed()) buckets |= buckets_in(one.buckets());
+      for (const auto& one : status.surveys(0).owed()) buckets |= buckets_in(one.buckets());
     return buckets;
   };
   const auto survey = [&] {

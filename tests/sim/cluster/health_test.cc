@@ -125,11 +125,11 @@ TEST(Reports, CountAHolderOnlyIfItHasAllItsBlocks) {
   table.rows.fill(BucketRow(std::vector<NodeIndex>{0, 1, 2}, std::vector<NodeIndex>{3}, {}, 2));
   const auto id = [&](std::size_t node) { return table.nodes[node].peer().node(); };
   const auto bucket = bitmap_of(Buckets().set(7));
-  const wire::BlockStatus::Arc complete;
-  const auto health_with = [&](const wire::BlockStatus::Arc& first) {
+  const wire::BlockStatus::Survey complete;
+  const auto health_with = [&](const wire::BlockStatus::Survey& first) {
     return BlockHealth(table, {{id(0), &first}, {id(1), &complete}, {id(2), &complete}, {id(3), &complete}});
   };
-  std::vector<wire::BlockStatus::Arc> surveys(4);
+  std::vector<wire::BlockStatus::Survey> surveys(4);
   surveys[1].set_lacking(bucket);
   surveys[2].set_epoch(table.epoch + 1);
   surveys[3].add_owed()->set_node(id(1));
@@ -293,7 +293,7 @@ class CodedReports : public testing::Test {
   void set_formers(const std::vector<NodeIndex>& formers) {
     table_.rows.fill(BucketRow(std::vector<NodeIndex>{0, 1, 2}, formers, {}, 2, std::vector<NodeIndex>{3, 4, 5}));
   }
-  wire::BlockStatus::Arc& survey(std::size_t node) { return *nodes_[node].mutable_blocks()->mutable_arcs(0); }
+  wire::BlockStatus::Survey& survey(std::size_t node) { return *nodes_[node].mutable_blocks()->mutable_surveys(0); }
   Health health() const {
     auto nodes = nodes_;
     *nodes[0].mutable_blocks()->add_tables() = table_.to_wire();

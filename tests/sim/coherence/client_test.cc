@@ -478,7 +478,7 @@ TEST_F(ScriptedClient, JoinsTheStatusPagesOfOneNode) {
       auto& page = *rpc.reply.mutable_status();
       *page.mutable_peer() = ScriptedNodes::peer(is_replaced ? arc : 0);
       page.add_arcs();
-      page.mutable_blocks()->add_arcs();
+      page.mutable_blocks()->add_surveys();
       page.mutable_blocks()->add_tables();
       page.set_files_total(1);
       page.set_next_arc((arc + 1) % 3);
@@ -486,7 +486,7 @@ TEST_F(ScriptedClient, JoinsTheStatusPagesOfOneNode) {
     const auto status = world_.run(client_.status_of(ScriptedNodes::address(0), {}, 1s));
     ASSERT_EQ(status.has_value(), !is_replaced);
     if (!status) continue;
-    for (const auto size : {status->arcs_size(), status->blocks().arcs_size(), status->blocks().tables_size()})
+    for (const auto size : {status->arcs_size(), status->blocks().surveys_size(), status->blocks().tables_size()})
       EXPECT_EQ(size, 3);
     EXPECT_EQ(status->files_total(), 3U);
   }

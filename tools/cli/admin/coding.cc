@@ -31,7 +31,9 @@ awaitable<Result<std::uint64_t>> set_layout(RingClient& client, const RingLook& 
            const auto allowed = check_layout(before, after);
            return force && allowed.code() == Errc::not_permitted ? Result<void>() : allowed;
          }));
-  warn_of_change(before, after);
+  auto map = look.health.map;
+  map.layout = layout;
+  warn_of_change(look, look.health.map, map);
   co_return settings.number();
 }
 

@@ -1,10 +1,12 @@
-// chordfs disk lists the data directories of nodes, and adds, adopts, drains or forgets them.
+// chordfs disk lists the data directories of nodes, and adds, adopts, tags, drains or forgets them.
 
 #include <fmt/core.h>
 
 #include <algorithm>
 #include <filesystem>
 
+#include "proto/base/text/words.h"
+#include "proto/client/whole_ring.h"
 #include "proto/overview/health.h"
 #include "proto/overview/nodes.h"
 #include "tools/cli/frame/session.h"
@@ -24,9 +26,9 @@ constexpr Duration kDiskCommandTimeout = 40s, kLookAtDrainEvery = 500ms;
 constexpr Duration kSurveyWaitMax = 20s;
 
 struct DiskAsked {
-  std::string verb = "ls", node, path;
+  std::string verb = "ls", node, path, tag;
   std::vector<std::string> paths;
-  bool no_wait = false, force = false;
+  bool no_wait = false, force = false, tags = false;
 };
 
 std::string state_text(const wire::DiskStatus& disk) {
@@ -39,22 +41,25 @@ std::string remark_on(const wire::DiskStatus& disk) {
                                                       : printable(disk.failure());
 }
 
-void print_disks(const std::vector<NodeRow>& nodes) {
+void print_disks(const std::vector<NodeRow>& nodes, bool shows_tags) {
   using enum Table::Align;
-  Table table({{"NODE"}, {"STATE"}, {"STORED", right}, {"FREE", right}, {"FILL", right}, {"BLOCKS", right}, {"PATH"}});
+  Table table(
+      {{"NODE"}, {"STATE"}, {"STORED", right}, {"FREE", right}, {"FILL", right}, {"BLOCKS", right}, {"TAG"}, {"PATH"}});
   for (const auto& node : nodes) {
     for (const auto& disk : node.disks) {
       const auto fill = 100 * disk.block_bytes() / std::max<std::uint64_t>(disk.block_bytes() + disk.free(), 1);
       table.add({printable(node.at.text()), state_text(disk), human(disk.block_bytes()), human(disk.free()),
                  disk.failure().empty() ? fmt::format("{}%", fill) : "-", std::to_string(disk.blocks()),
-                 printable(disk.path())},
+                 disk.tag().name().empty() ? "-" : printable(disk.tag().name()), printable(disk.path())},
                 remark_on(disk));
     }
   }
+  if (!shows_tags) table.remove_column("TAG");
   fmt::print("{}", table.text());
 }
 
-awaitable<Result<int>> list_disks(RingClient& client, std::optional<Endpoint> node, bool as_json, bool prints) {
+awaitable<Result<int>> list_disks(RingClient& client, std::optional<Endpoint> node, bool as_json, bool prints,
+                                  bool shows_tags = false) {
   std::vector<wire::Status> statuses;
   if (node) {
     CO_TRY(statuses.emplace_back(), co_await ask_status(client, *node, {}));
@@ -62,6 +67,8 @@ awaitable<Result<int>> list_disks(RingClient& client, std::optional<Endpoint> no
     CO_TRY(statuses, co_await client.walk(false));
   }
   const auto view = view_of(client.ring(), client.arcs(), statuses);
+  // Scripts of earlier versions count the columns.
+  shows_tags = shows_tags || !classes_in(statuses).empty();
   boost::json::array disks;
   bool has_failure = false;
   for (const auto& row : view.nodes) {
@@ -75,7 +82,7 @@ awaitable<Result<int>> list_disks(RingClient& client, std::optional<Endpoint> no
   if (as_json)
     print_json({{"disks", std::move(disks)}});
   else if (prints)
-    print_disks(view.nodes);
+    print_disks(view.nodes, shows_tags);
   co_return has_failure&& prints ? kFailed : kDone;
 }
 
@@ -128,12 +135,13 @@ awaitable<Result<wire::BlockStatus>> wait_until_checked(RingClient& client, Endp
 }
 
 awaitable<Result<void>> send_change(RingClient& client, Endpoint node, wire::DiskRequest::Kind kind, std::string path,
-                                    bool force) {
+                                    bool force, std::string tag = {}) {
   Request request;
   auto& change = *request.header.mutable_disk();
   change.set_kind(kind);
   change.set_path(std::move(path));
   change.set_force(force);
+  change.set_tag(std::move(tag));
   const auto reply = answered(co_await client.call(node, std::move(request), kDiskCommandTimeout));
   if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
   co_return Result<void>();
@@ -172,7 +180,7 @@ awaitable<Result<void>> warn_of_less_space(RingClient& client, Endpoint node, st
         auto& weight = map.find(status.peer().node())->weight;
         weight -= std::min(weight, disk.block_bytes() + disk.free());
       }
-  warn_of_change(outlook_with(look, look.health.map), outlook_with(look, map));
+  warn_of_change(look, look.health.map, map);
   co_return Result<void>();
 }
 
@@ -191,7 +199,7 @@ awaitable<Result<std::uint64_t>> check_forget(RingClient& client, Endpoint node,
     left = disk == disks.end() || disk->failure().empty() ? 0 : disk->blocks() + disk->damaged();
     // The node itself refuses to give up blocks that it can still read.
     if (left == 0 || asked.force || disk->read_only()) co_return left;
-    is_surveyed = std::ranges::all_of(status.blocks().arcs(), [](const auto& arc) { return arc.epoch() != 0; });
+    is_surveyed = std::ranges::all_of(status.blocks().surveys(), [](const auto& one) { return one.epoch() != 0; });
     if (is_surveyed || client.runtime().now() >= until) break;
   }
   const auto refusal = [&](const std::string& why) {
@@ -217,10 +225,17 @@ awaitable<Result<std::uint64_t>> check_forget(RingClient& client, Endpoint node,
 }
 
 awaitable<Result<int>> run_disk(RingClient& client, DiskAsked asked, bool as_json) {
-  if (asked.node.empty()) co_return co_await list_disks(client, std::nullopt, as_json, true);
+  if (asked.node.empty()) co_return co_await list_disks(client, std::nullopt, as_json, true, asked.tags);
   CO_TRY(const auto node, co_await find_node(client, asked.node));
-  if (asked.verb == "ls") co_return co_await list_disks(client, node, as_json, true);
+  if (asked.verb == "ls") co_return co_await list_disks(client, node, as_json, true, asked.tags);
   if (asked.verb == "adopt") co_return co_await adopt(client, node, std::move(asked), as_json);
+  if (asked.verb == "tag") {
+    CO_TRY_VOID(co_await require_feature(client, feature::kStorageClasses));
+    CO_TRY_VOID(co_await send_change(client, node, wire::DiskRequest::TAG, asked.path, asked.force, asked.tag));
+    if (as_json) co_return co_await list_disks(client, node, true, false);
+    fmt::print("{} of {} has the tag {}\n", printable(asked.path), node.text(), asked.tag);
+    co_return kDone;
+  }
   if (asked.verb == "drain") CO_TRY_VOID(co_await warn_of_less_space(client, node, asked.path));
   std::uint64_t unrepaired = 0;
   if (asked.verb == "forget") {
@@ -247,6 +262,12 @@ awaitable<Result<int>> run_disk(RingClient& client, DiskAsked asked, bool as_jso
 int disk(DiskAsked asked, Shared shared) {
   if (asked.verb == "list") asked.verb = "ls";
   if (asked.verb == "ls" && !asked.paths.empty()) return wrong_usage(shared, "ls takes no DIR");
+  if (asked.verb == "tag") {
+    if (asked.paths.size() != 2) return wrong_usage(shared, "tag needs NODE, DIR and TAG");
+    asked.tag = lower_case(trimmed(asked.paths.back()));
+    asked.paths.pop_back();
+    if (const auto valid = check_tag(asked.tag); !valid) return wrong_usage(shared, valid.error().context);
+  }
   const auto is_absolute = [](const std::string& path) { return path.starts_with('/'); };
   if (asked.verb != "ls" && (asked.paths.empty() || !std::ranges::all_of(asked.paths, is_absolute)))
     return wrong_usage(shared, fmt::format("{} needs NODE and DIR, an absolute path on that node", asked.verb));
@@ -263,24 +284,25 @@ void add_disk(Program& program) {
   const auto sub =
       add(program,
           {.name = "disk",
-           .what = "Lists the disks of nodes; adds, adopts, drains or forgets one",
+           .what = "Lists the disks of nodes; adds, adopts, tags, drains or forgets one",
            .example = "chordfs disk add 10.0.0.7:6000 /srv/disk2",
            .json = "one object: disks[path, state (active, records, draining, drained, failed), failure,\n"
                    "total_bytes, free_bytes, blocks, block_bytes, read_only, being_adopted, damaged_blocks,\n"
-                   "quarantined_blocks, quarantined_bytes (part of free_bytes), endpoint].\n"
+                   "quarantined_blocks, quarantined_bytes (part of free_bytes), tag, tag_is_guess, endpoint].\n"
                    "ls exits with 1 if a disk has failed"},
           [asked](const Shared& shared) { return disk(*asked, shared); });
   sub.option("VERB", asked->verb,
              "ls: list disks; add: use an empty directory; adopt: take over the disks of a lost node; drain: move a "
              "disk's blocks to the node's other disks; "
-             "forget: remove a drained or failed disk")
-      .one_of(std::vector<std::string>{"ls", "list", "add", "adopt", "drain", "forget"});
+             "forget: remove a drained or failed disk; tag: name the kind of a disk, for storage classes")
+      .one_of(std::vector<std::string>{"ls", "list", "add", "adopt", "drain", "forget", "tag"});
   sub.option("NODE", asked->node, "PORT, HOST:PORT, or the first digits of the node's ID").check(wrong_node);
-  sub.option("DIR", asked->paths, "The directory on that node; adopt takes several");
+  sub.option("DIR", asked->paths, "The directory on that node; adopt takes several, and tag takes the TAG after it");
   sub.flag("--no-wait", asked->no_wait, "With drain and adopt: do not wait until the disk is empty, or checked");
   sub.flag("--force", asked->force,
            "With forget: proceed even if the disk may hold the only replicas of blocks. With adopt: accept a disk that "
-           "does not name its ring");
+           "does not name its ring. With tag and drain: leave a storage class too few nodes or too little space");
+  sub.flag("--tags", asked->tags, "With ls: show the tags, also if the ring has no storage classes");
 }
 
 }  // namespace chordfs::cli

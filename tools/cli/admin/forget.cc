@@ -1,11 +1,9 @@
 #include <fmt/format.h>
-#include <unistd.h>
-
-#include <iostream>
 
 #include "proto/client/whole_ring.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/frame/session.h"
+#include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/reports/health.h"
 #include "tools/cli/reports/layouts.h"
@@ -32,15 +30,10 @@ awaitable<Result<void>> wait_for_roster(RingClient& client, ClusterMap map, Uuid
 
 /// Scripts are not asked, because those of earlier versions must go on working.
 bool is_confirmed(const LostNode& lost) {
-  if (isatty(STDIN_FILENO) != 1 || isatty(STDERR_FILENO) != 1) return true;
-  fmt::print(stderr,
-             "{} may have the only replica of some blocks. Once it is forgotten, reads of those fail instead of "
-             "waiting.\nForget it? [y/N] ",
-             printable(lost.at.text()));
-  std::fflush(stderr);
-  std::string answer;
-  std::getline(std::cin, answer);
-  return answer.starts_with('y') || answer.starts_with('Y');
+  return ask_yes_or_no(printable(lost.at.text()) +
+                       " may have the only replica of some blocks. Once it is forgotten, reads of those fail instead "
+                       "of waiting.\nForget it?")
+      .value_or(true);
 }
 
 awaitable<Result<int>> forget(RingClient& client, std::string typed, bool force) {
@@ -61,8 +54,7 @@ awaitable<Result<int>> forget(RingClient& client, std::string typed, bool force)
   auto before = look.health.map;
   if (auto* node = before.find(lost.identity.bytes()); node != nullptr && !node->is_replaced)
     node->state = ClusterNode::State::in;
-  const auto stored = StoredBytes::of(look.health.map, look.statuses);
-  warn_of_change(Outlook::of(before, stored), Outlook::of(look.health.map, stored));
+  warn_of_change(look, before, look.health.map);
   const bool may_lose = lost.is_awaited && look.health.may_lack_data();
   if (may_lose) std::ignore = co_await ask_for_verify(client);
   if (may_lose || look.health.transfers.lost_blocks > 0)

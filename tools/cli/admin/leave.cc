@@ -84,7 +84,7 @@ awaitable<Result<int>> leave(RingClient& client, LeaveAsked asked) {
   if (look) {
     auto after = look->health.map;
     std::erase_if(after.nodes, [&](const ClusterNode& one) { return one.answers && one.at == node; });
-    warn_of_change(outlook_with(*look, look->health.map), outlook_with(*look, after));
+    warn_of_change(*look, look->health.map, after);
   }
   if (asked.no_wait) {
     fmt::print("{} is leaving the ring: see chordfs status\n", node.text());

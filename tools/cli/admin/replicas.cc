@@ -25,7 +25,8 @@ struct ReplicasAsked {
 /// Arcs whose copies are all there, all vote as far as they can, and are no more than wanted.
 std::size_t count_done(const Health& health) {
   const auto wanted = health.wanted();
-  return static_cast<std::size_t>(std::ranges::count_if(health.arcs, [&](const ArcHealth& arc) {
+  return static_cast<std::size_t>(std::ranges::count_if(health.arcs, [&](const ArcHealth& whole) {
+    const auto arc = whole.only(kDefaultClass);
     const auto voters = std::ranges::count_if(
         arc.members, [](const auto& member) { return !member.learner && member.votes_old && member.votes_new; });
     return arc.copies(wanted) == ArcHealth::Copies::all && arc.members.size() == wanted && !arc.is_moving() &&
@@ -41,7 +42,11 @@ Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
   auto map = look.health.map;
   std::uint64_t stored = 0, trash = 0;
   for (const auto& status : look.statuses) {
-    const auto replicated = status.disk_used() - std::min(status.disk_used(), fragment_bytes(status.blocks()));
+    // Fragments and the blocks of other classes stay as they are.
+    const auto usage = usage_in(status.blocks(), kDefaultClass);
+    auto fixed = status.blocks().bytes() - std::min(status.blocks().bytes(), usage.bytes());
+    for (const auto& row : usage.fragments()) fixed += row.bytes();
+    const auto replicated = status.disk_used() - std::min(status.disk_used(), fixed);
     stored += replicated;
     trash += status.trash_bytes();
     map.find(status.peer().node())->free += replicated;
@@ -73,7 +78,7 @@ awaitable<Result<int>> replicas(RingClient& client, ReplicasAsked asked, bool as
     number = settings.number();
     auto after = look.health.map;
     after.replicas = static_cast<std::size_t>(asked.replicas);
-    warn_of_change(outlook_with(look, look.health.map), outlook_with(look, after));
+    warn_of_change(look, look.health.map, after);
   }
   const auto is_known = [&] {
     return std::ranges::any_of(look.statuses, [&](const auto& status) { return status.settings() >= number; });

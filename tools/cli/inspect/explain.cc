@@ -99,10 +99,11 @@ awaitable<Part> time_block_read(RingClient& client, wire::GetBlock get, std::opt
   get.set_direct(holder.has_value());
   Request request;
   *request.header.mutable_get_block() = get;
-  auto call = holder ? client.call_holder(*holder, request, kBlockReadTimeout) : client.call_arc(get.arc(), request);
+  auto call =
+      holder ? client.call_holder(*holder, request, kBlockReadTimeout) : client.call_arc(table_in(get).arc(), request);
   Result<Reply> reply = Error{};
   const auto took = co_await timed(client.runtime(), std::move(call), reply);
-  const auto from = holder ? address(*holder) : fmt::format("the leader of arc {}", get.arc());
+  const auto from = holder ? address(*holder) : fmt::format("the leader of arc {}", table_in(get).arc());
   co_return Part{.what = fmt::format("reading {} of the file's first block from {}{}", human(get.length()), from,
                                      reply ? "" : " failed: " + reply.error().text()),
                  .took = took,
@@ -127,7 +128,7 @@ awaitable<void> add_block_reads(RingClient& client, wire::Attr attr, std::vector
   const bool is_coded = found.layout.is_coded();
   const std::uint32_t each = is_coded ? found.layout.fragment_length(extent->block_length()) : extent->block_length();
   wire::GetBlock get;
-  get.set_arc(client.arc_of_block(extent->block()));
+  get.set_table(client.table_of_block(extent->block()).number());
   get.set_block(extent->block());
   for (std::uint32_t i = 0; i < std::max<std::size_t>(found.nodes.size(), 1); ++i) {
     get.set_offset(is_coded ? i * each : 0);

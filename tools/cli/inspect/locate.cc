@@ -56,7 +56,7 @@ awaitable<Result<std::vector<LocatedBlock>>> locate_blocks(RingClient& client, w
   co_return blocks;
 }
 
-json::array to_json(const std::vector<LocatedBlock>& blocks) {
+json::array to_json(const std::vector<LocatedBlock>& blocks, const StorageClasses& classes) {
   json::array rows;
   for (const auto& block : blocks)
     rows.push_back(json::object{{"offset", block.offset},
@@ -64,7 +64,8 @@ json::array to_json(const std::vector<LocatedBlock>& blocks) {
                                 {"arc", block.arc},
                                 {"bucket", bucket_of(block.id)},
                                 {"coding", block.layout.text()},
-                                {"holders", json::array(block.holders.begin(), block.holders.end())}});
+                                {"holders", json::array(block.holders.begin(), block.holders.end())},
+                                {"class", class_name(classes, class_of_block(block.id))}});
   return rows;
 }
 
@@ -97,19 +98,27 @@ awaitable<Result<int>> show(RingClient& client, FileSystem& files, Locate asked)
   CO_TRY(auto attr, co_await resolve(files, asked.path, LastLink::keep));
   CO_TRY(auto location, co_await client.locate(client.arcs().point(client.arc_of_ino(attr.ino()))));
   CO_TRY(const auto blocks, co_await locate_blocks(client, attr));
+  StorageClasses classes;
+  if (class_of(attr) != kDefaultClass ||
+      std::ranges::any_of(blocks, [](const auto& block) { return class_of_block(block.id) != kDefaultClass; })) {
+    CO_TRY(classes, co_await read_classes(client));
+  }
   if (asked.json) {
     auto object = to_json(asked, attr.ino(), location);
-    object["blocks"] = to_json(blocks);
+    object["blocks"] = to_json(blocks, classes);
+    object["class"] = class_name(classes, class_of(attr));
     print_json(object);
     co_return kDone;
   }
   fmt::print("{}\n  inode  {:016x}\n  key    {}\n  arc    {} of {}\n  node   {}\n", shown(asked.path), attr.ino(),
              location.point.hex(), location.arc, client.arcs().count(), address(location.owner));
   for (const auto& peer : location.successors) fmt::print("  then   {}\n", address(peer));
+  if (!classes.empty()) fmt::print("  class  {}\n", class_name(classes, class_of(attr)));
   if (asked.trace) print_trace(location);
   for (const auto& block : blocks)
     fmt::print(
-        "  block  at {}: arc {}, bucket {}, {}on {}\n", human(block.offset), block.arc, bucket_of(block.id),
+        "  block  at {}: arc {}, bucket {}, {}{}on {}\n", human(block.offset), block.arc, bucket_of(block.id),
+        classes.empty() ? "" : "class " + class_name(classes, class_of_block(block.id)) + ", ",
         block.layout.is_coded() ? "coded " + block.layout.text() + ", " : "",
         block.holders.empty() ? "the arc's replicas" : printable(fmt::format("{}", fmt::join(block.holders, " "))));
   co_return kDone;
@@ -124,7 +133,7 @@ void add_locate(Program& program) {
            .what = "Shows where a file's inode and first blocks are stored: key, arc, nodes",
            .example = "chordfs locate /report.pdf --trace",
            .json = "one object: path, ino, key, arc, node, successors[], hops[node, index, position, outcome,\n"
-                   "milliseconds], blocks[offset, block, arc, bucket, coding, holders[]]"},
+                   "milliseconds], blocks[offset, block, arc, bucket, coding, holders[], class], class"},
           [asked](Shared shared) {
             asked->path = path_of(asked->path, shared, Means::link);
             asked->json = shared.json;

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <iostream>
 
 #include "tools/cli/output/text.h"
 
@@ -105,6 +106,15 @@ bool stderr_is_terminal() {
 void show_status(const std::string& line) {
   // "\033[K": what an earlier, longer line left.
   if (stderr_is_terminal()) fmt::print(stderr, "\r{}\033[K", line);
+}
+
+std::optional<bool> ask_yes_or_no(const std::string& question) {
+  if (isatty(STDIN_FILENO) != 1 || !stderr_is_terminal()) return std::nullopt;
+  fmt::print(stderr, "{} [y/N] ", question);
+  std::fflush(stderr);
+  std::string answer;
+  std::getline(std::cin, answer);
+  return answer.starts_with('y') || answer.starts_with('Y');
 }
 
 std::size_t terminal_width() {

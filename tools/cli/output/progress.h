@@ -69,6 +69,8 @@ class ProgressBar {
 /// A line of stderr that is overwritten by the next one; nothing unless it is a terminal. Empty: takes it away.
 void show_status(const std::string& line);
 bool stderr_is_terminal();
+/// Asks on stderr, and returns true for yes. Returns nothing without asking unless that and stdin are terminals.
+std::optional<bool> ask_yes_or_no(const std::string& question);
 /// Columns of the terminal; 80 if nobody knows.
 std::size_t terminal_width();
 

@@ -40,6 +40,24 @@ std::string labels_text(const std::string& zone, const std::string& host) {
   return (zone.empty() ? "" : ", zone " + printable(zone)) + (host.empty() ? "" : ", host " + printable(host));
 }
 
+/// Names no class if the default one is degraded too.
+std::string degraded_classes_text(const Health& health) {
+  std::vector<std::string> names;
+  for (const auto& one : health.classes)
+    if (one.has_data && one.arcs_degraded > 0) names.push_back(one.name);
+  return names.empty() || names.front() == kDefaultClassName ? ""
+                                                             : fmt::format(" in class {}", fmt::join(names, " and "));
+}
+
+std::string class_lines(const Health& health) {
+  std::string text;
+  for (const auto& one : health.classes)
+    if (one.name != kDefaultClassName)
+      text += fmt::format("class {}: {} on {} disks, {} free of {}\n", one.name, one.redundancy_text(), one.tag,
+                          human(one.space.bytes_free), human(one.space.bytes_total));
+  return text;
+}
+
 std::string space_line(const Health& health) {
   if (health.space.bytes_total == 0) return {};
   const bool all_answer = std::ranges::all_of(health.nodes, &NodeHealth::answers);
@@ -53,8 +71,10 @@ std::string last_replica_lines(const Health& health) {
   std::size_t of_blocks = 0, of_metadata = 0;
   for (ArcNumber number = 0; number < health.arcs.size(); ++number) {
     const auto& arc = health.arcs[number];
+    const auto is_bare = [](const BlockHealth* table) { return table->margin_without({}) <= 0; };
     if (arc.led)
-      of_blocks += (arc.blocks ? arc.blocks->margin_without({}) : arc.margin_without({})) <= 0;
+      of_blocks += arc.blocks ? std::ranges::any_of(arc.with_redundancy().tables_with_data(), is_bare)
+                              : arc.margin_without({}) <= 0;
     else
       of_metadata +=
           std::ranges::count_if(health.parts, [&](const auto& one) { return one.second.contains(number); }) == 1;
@@ -62,7 +82,7 @@ std::string last_replica_lines(const Health& health) {
   std::string text;
   if (of_blocks > 0)
     text += fmt::format("blocks of {} may have only one replica left{}\n", arcs_text(of_blocks),
-                        health.layout.is_coded() ? ", or only just enough fragments to be read" : "");
+                        health.has_fragments() ? ", or only just enough fragments to be read" : "");
   if (of_metadata > 0)
     text +=
         fmt::format("the metadata of {} has only one replica left on the nodes that answer\n", arcs_text(of_metadata));
@@ -86,7 +106,7 @@ std::vector<std::string> faults_of(const Health& health) {
   if (!faults.empty()) return faults;
   if (const auto arcs = health.count(ArcHealth::Copies::majority) - health.choosing();
       arcs > 0 || health.choosing() == 0)
-    faults.push_back(arcs_text(arcs) + " not fully replicated");
+    faults.push_back(arcs_text(arcs) + " not fully replicated" + degraded_classes_text(health));
   if (health.choosing() > 0) faults.push_back(arcs_text(health.choosing()) + " electing a leader");
   return faults;
 }
@@ -107,6 +127,10 @@ std::string verdict_line(const Health& health) {
   }
   if (health.full() > 0)
     return fmt::format("FULL: all replicas exist, but there is no free space on {}", count_text(health.full(), "node"));
+  for (const auto& one : health.classes)
+    if (one.full_nodes > 0)
+      return fmt::format("FULL: all replicas exist, but class {} has no free space on {}", one.name,
+                         count_text(one.full_nodes, "node"));
   if (const auto& failures = health.partial_failures; !failures.empty())
     return fmt::format("IMPAIRED: {}{}; all replicas exist", failures.front().text, more_faults_text(failures.size()));
   if (health.mirror_lag.differences() > 0) return "HEALTHY, but a mirror differs from its primary: all replicas exist";
@@ -123,7 +147,8 @@ std::string verdict_line(const Health& health) {
 /// Returns of how many arcs the node votes without having all blocks.
 static std::size_t arcs_lacking_blocks(const Health& health, const std::string& node) {
   return static_cast<std::size_t>(std::ranges::count_if(health.arcs, [&](const ArcHealth& arc) {
-    if (arc.blocks && arc.blocks->incomplete().contains(node)) return true;
+    for (const auto* table : arc.tables_with_data())
+      if (table->incomplete().contains(node)) return true;
     return std::ranges::any_of(arc.members,
                                [&](const auto& one) { return one.node == node && one.lacks_blocks && !one.learner; });
   }));
@@ -175,7 +200,7 @@ std::string text_of(const Health& health, const Filling& filling) {
   text += fmt::format("{} with {} each: {} fully replicated, {} degraded, {} unavailable\n",
                       arcs_text(health.arcs.size()), count_text(health.wanted(), "replica"), health.count(Copies::all),
                       health.count(Copies::majority), health.count(Copies::no_majority));
-  text += last_replica_lines(health) + space_line(health);
+  text += last_replica_lines(health) + space_line(health) + class_lines(health);
   auto learners = health.learners();
   auto left = health.bytes_left();
   if (learners > 0 || left > 0) {
@@ -195,7 +220,7 @@ std::string text_of(const Health& health, const Filling& filling) {
   if (const auto surplus = health.with_surplus(); surplus > 0 && learners == 0 && left == 0)
     text += fmt::format("{} with extra replicas, which will be removed\n", arcs_text(surplus));
   if (health.transfers.unconverted_bytes > 0 && health.transfers.convert_bytes == 0)
-    text += fmt::format("{} are waiting to be converted to the ring's erasure code, or back to replicas\n",
+    text += fmt::format("{} are waiting to be converted to their erasure code, or back to replicas\n",
                         human(health.transfers.unconverted_bytes));
   if (health.transfers.is_paused) text += "rebalancing is paused: to continue, run chordfs rebalance resume\n";
   if (health.relaxed)
@@ -221,9 +246,15 @@ StopAdvice advice(const Health& health, const std::set<std::string>& nodes) {
       const auto own = health.parts.find(node);
       return row.votes(node) || (!row.led && own != health.parts.end() && own->second.contains(arc));
     });
-    const bool has_blocks = row.blocks && !nodes.empty() && row.blocks->needs(nodes);
-    if (!has_blocks && (!takes_part || row.tolerance_without(nodes) >= 0)) continue;
-    if (row.blocks) missing.insert(row.blocks->incomplete().begin(), row.blocks->incomplete().end());
+    const auto breaks = [&](const ArcHealth& one) {
+      return one.blocks_need(nodes) || (takes_part && one.tolerance_without(nodes) < 0);
+    };
+    if (!breaks(row)) continue;
+    for (const auto* table : row.tables_with_data())
+      missing.insert(table->incomplete().begin(), table->incomplete().end());
+    for (const auto& one : row.classes)
+      if (one.has_data && !breaks(row.only(kDefaultClass)) && breaks(row.only(one.number)))
+        advice.classes.insert(class_name(health.map.classes, one.number));
     ++advice.broken;
     for (const auto& member : row.members)
       if (!nodes.contains(member.node) && !member.whole()) missing.insert(member.node);
@@ -262,6 +293,7 @@ std::string advice_text(const Health& health, const std::vector<NodeHealth>& nod
   if (advice.may()) return fmt::format("{} can stop: every arc keeps its majority", names);
   auto text =
       fmt::format("{} cannot stop: {} would be without {}", names, arcs_text(advice.broken), quorum_text(health));
+  if (!advice.classes.empty()) text += fmt::format(" in class {}", fmt::join(advice.classes, " and "));
   if (advice.waited_for.empty())
     return text + (nodes.size() > 1
                        ? "; stop them one after the other"

@@ -19,8 +19,9 @@ std::string text_of(const Health& health, const Filling& filling);
 
 /// May these nodes stop together?
 struct StopAdvice {
-  std::size_t broken = 0;            ///< Arcs that would be without a majority.
-  std::vector<Endpoint> waited_for;  ///< Nodes that vote in them and are not there, or not complete.
+  std::size_t broken = 0;              ///< Arcs that would be without a majority.
+  std::vector<Endpoint> waited_for;    ///< Nodes that vote in them and are not there, or not complete.
+  std::set<std::string> classes = {};  ///< These storage classes need the nodes where the default one does not.
   bool may() const { return broken == 0; }
 };
 StopAdvice advice(const Health& health, const std::set<std::string>& nodes);

@@ -76,13 +76,20 @@ Outlook outlook_with(const RingLook& look, Layout layout) {
   return outlook_with(look, map);
 }
 
-void warn_of_change(const Outlook& before, const Outlook& after) {
-  auto phrases = given_up(before.safety, after.safety);
-  if (!after.has_enough_space() && after.usable_bytes < before.usable_bytes)
-    phrases.push_back(
-        fmt::format("only {} of the ring's {} of files would have space for all their replicas or fragments",
-                    human(after.usable_bytes), human(after.file_bytes)));
-  if (!phrases.empty()) fmt::print(stderr, "Note: after this change {}.\n", fmt::join(phrases, ", and "));
+void warn_of_change(const RingLook& look, const ClusterMap& map_before, const ClusterMap& map_after) {
+  const auto stored = StoredBytes::of(look.health.map, look.statuses);
+  for (ClassNumber number = 0; number < count_classes(map_after.classes); ++number) {
+    if (!map_after.has_data(number)) continue;
+    const auto before = Outlook::of(map_before, stored, number), after = Outlook::of(map_after, stored, number);
+    auto phrases = given_up(before.safety, after.safety);
+    if (!after.has_enough_space() && after.usable_bytes < before.usable_bytes)
+      phrases.push_back(fmt::format(
+          "only {} of the {} {} of files would have space for all their replicas or fragments",
+          human(after.usable_bytes), number == kDefaultClass ? "ring's" : "class's", human(after.file_bytes)));
+    if (!phrases.empty())
+      fmt::print(stderr, "Note{}: after this change {}.\n",
+                 number == kDefaultClass ? "" : " for class " + after.class_name, fmt::join(phrases, ", and "));
+  }
 }
 
 Result<void> check_layout(const Outlook& before, const Outlook& outlook) {
@@ -96,11 +103,11 @@ Result<void> check_layout(const Outlook& before, const Outlook& outlook) {
                                        "{}: run chordfs replicas {} first",
                                        layout.text(), (layout.parity + 1U) | 1U)};
   if (!can_finish(before, outlook))
-    return {
-        Errc::not_permitted,
-        fmt::format("the ring has {} of files, and would have space for {}, of which a conversion can fill {} %: add "
-                    "nodes or disks, or use --force",
-                    human(outlook.file_bytes), human(outlook.usable_bytes), kFillPercentMax)};
+    return {Errc::not_permitted,
+            fmt::format("the {} has {} of files, and would have space for {}, of which a conversion can fill {} %: add "
+                        "nodes or disks, or use --force",
+                        outlook.class_name.empty() ? "ring" : "class", human(outlook.file_bytes),
+                        human(outlook.usable_bytes), kFillPercentMax)};
   if (!has_enough_hosts(outlook))
     return {Errc::not_permitted,
             fmt::format("one host would have {} fragments of a block, but the code {} survives the loss of "

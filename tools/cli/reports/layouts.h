@@ -19,8 +19,8 @@ Result<void> check_layout(const Outlook& before, const Outlook& after);
 Outlook outlook_with(const RingLook& look, const ClusterMap& map);
 Outlook outlook_with(const RingLook& look, Layout layout);
 
-/// Prints on standard error what a change gives up, if anything.
-void warn_of_change(const Outlook& before, const Outlook& after);
+/// Prints on standard error what a change gives up in the classes that have data, if anything.
+void warn_of_change(const RingLook& look, const ClusterMap& before, const ClusterMap& after);
 
 /// Returns one line: the layout, and how far the conversion has come or what it waits for.
 std::string conversion_text(const Health& health);

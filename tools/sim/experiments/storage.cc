@@ -43,7 +43,7 @@ class Store {
         buckets_(std::size_t{setting.arcs} * kBuckets) {
     roster_.set_replicas(static_cast<std::uint32_t>(setting.replicas));
     while (nodes_.size() < setting.nodes) join();
-    for (ArcNumber arc = 0; arc < setting.arcs; ++arc) tables_.push_back({.arc = arc});
+    for (ArcNumber arc = 0; arc < setting.arcs; ++arc) tables_.push_back({.id = arc});
     plan_tables();
     for (auto& bucket : buckets_) bucket.copies = bucket.holders;
   }
@@ -138,7 +138,7 @@ class Store {
   void plan_tables() {
     roster_.set_number(roster_.number() + 1);
     for (auto& table : tables_) {
-      const auto buckets = std::span(buckets_).subspan(std::size_t{table.arc} * kBuckets, kBuckets);
+      const auto buckets = std::span(buckets_).subspan(std::size_t{table.id.arc()} * kBuckets, kBuckets);
       drop_empty_formers(table, buckets);
       table = plan(table, roster_, setting_.arcs);
       const auto nodes = nodes_of(table);

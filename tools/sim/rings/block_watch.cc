@@ -15,9 +15,9 @@ bool BlockWatch::wants_reply_to(const Request& request) const {
 }
 
 void BlockWatch::check_epoch(const SimHost& at, const wire::PutBlock& put) {
-  if (!put.passed_on() || put.version() == 0 || put.arc() >= ring_.map().count()) return;
+  if (!put.passed_on() || put.version() == 0 || !table_in(put).is_among(ring_.map().count())) return;
   const auto* node = ring_.node(ring_.index_of(at));
-  const auto table = node == nullptr ? nullptr : node->block_service()->tables().known(put.arc());
+  const auto table = node == nullptr ? nullptr : node->block_service()->tables().known(table_in(put));
   (table && table->epoch > put.version() ? outdated_ : in_time_).emplace(&at, put.block(), put.version());
 }
 
@@ -26,7 +26,7 @@ void BlockWatch::request_arrived(const SimHost& at, const Request& request) {
   if (!request.header.has_drop_block()) return;
   // From now on it may be gone here and still be there elsewhere; and a second copy of the put may be answered late.
   for (const auto& block : request.header.drop_block().blocks()) {
-    acknowledged_[request.header.drop_block().arc()].erase(block);
+    acknowledged_[table_in(request.header.drop_block())].erase(block);
     dropped_.insert(block);
   }
 }
@@ -47,24 +47,26 @@ void BlockWatch::served(const SimHost& at, const wire::Request& asked, const Rep
     return;
   }
   const auto* node = ring_.node(index);
-  if (const auto table = node == nullptr ? nullptr : node->block_service()->tables().known(put.arc())) {
+  const auto id = table_in(put);
+  if (const auto table = node == nullptr ? nullptr : node->block_service()->tables().known(id)) {
     ++acknowledgements_;
-    if (acknowledged_[put.arc()].insert(put.block()).second && !dropped_anywhere(put.arc(), put.block()))
+    if (acknowledged_[id].insert(put.block()).second && !dropped_anywhere(id, put.block()))
       check_quorum(index, *table, put.block());
     return;
   }
-  const auto arc = node == nullptr ? nullptr : node->arcs()->find(put.arc());
+  if (!id.is_default()) return;
+  const auto arc = node == nullptr ? nullptr : node->arcs()->find(id.arc());
   if (!arc || !arc->raft || !arc->raft->leads()) return;
   ++acknowledgements_;
   // The network may bring a put twice, and its second copy may be answered when the leader has begun to drop the block.
   // Whoever put it was told before; that it is still there is looked at in the end.
-  if (!acknowledged_[put.arc()].insert(put.block()).second) return;
+  if (!acknowledged_[id].insert(put.block()).second) return;
   // The leader may have dropped it itself meanwhile, without a request: its session had ended.
-  if (dropped_at(index, put.arc(), put.block())) return;
+  if (dropped_at(index, id, put.block())) return;
   const auto& view = arc->raft->view();
-  if (!majority(view, [&](const Replica& voter) { return may_hold(put.arc(), voter, put.block()); }))
-    ring_.violation(fmt::format("I23: arc {}: node {} says that block {} is stored, and no majority of {} has it",
-                                put.arc(), index, hex(put.block()), view.text()));
+  if (!majority(view, [&](const Replica& voter) { return may_hold(id.arc(), voter, put.block()); }))
+    ring_.violation(fmt::format("I23: arc {}: node {} says that block {} is stored, and no majority of {} has it", id,
+                                index, hex(put.block()), view.text()));
 }
 
 bool BlockWatch::has_coded_quorum(const std::string& block, std::size_t wiped) const {
@@ -85,10 +87,10 @@ void BlockWatch::check_quorum(std::size_t node, const PlacementTable& table, con
       std::ranges::count_if(row.listed(), [&](NodeIndex one) { return !ring_.index_of(table.nodes[one].peer()); });
   const auto wiped = static_cast<std::size_t>(copies);
   for (std::size_t i = 0; i < ring_.node_count(); ++i)
-    copies += ring_.disk(i).has_file(BlockName{table.arc, block}.file()) ? 1 : 0;
+    copies += ring_.disk(i).has_file(BlockName{table.id, block}.file()) ? 1 : 0;
   if (std::cmp_less(copies, row.min_copies()) && !has_coded_quorum(block, wiped))
     ring_.violation(fmt::format("P1: arc {}: node {} says that block {} is stored, and {} of {} nodes have it",
-                                table.arc, node, hex(block), copies, row.min_copies()));
+                                table.id, node, hex(block), copies, row.min_copies()));
 }
 
 std::size_t BlockWatch::sound_elsewhere(std::size_t node, const std::string& file) const {
@@ -104,7 +106,7 @@ void BlockWatch::spoil(std::size_t node) {
     if (!BlockName::parse(file.name) || file.size == 0) return true;
     // A lost disk may come on top of it: that is what the third copy is for.
     const auto others = sound_elsewhere(node, file.name);
-    const auto table = ring_.table(BlockName::parse(file.name)->arc);
+    const auto table = ring_.table(BlockName::parse(file.name)->table);
     return others < 2 || ring_.options().replicas < 3 ||
            (table &&
             (ring_.replicas_set_min() < 3 || table->row_of(BlockName::parse(file.name)->id).holders().size() < 3));
@@ -120,7 +122,7 @@ void BlockWatch::spoil(std::size_t node) {
 void BlockWatch::unspoil(ArcNumber arc, const Replica& alone) {
   for (const auto& one : spoilt_) {
     const auto name = BlockName::parse(one.file);
-    if (!ring_.table(arc) && (name->arc != arc || ring_.arcs().disk_of(arc, alone) != one.node)) continue;
+    if (!ring_.table(arc) && (name->table != arc || ring_.arcs().disk_of(arc, alone) != one.node)) continue;
     if (ring_.disk(one.node).has_file(one.file) && !file_is_whole(one.node, one.file))
       ring_.disk(one.node).set_file(one.file, one.before);
   }
@@ -142,25 +144,25 @@ bool BlockWatch::whole(std::size_t node, const BlockName& name) const {
   return file_is_whole(node, name.file());
 }
 
-bool BlockWatch::was_spoilt(ArcNumber arc, const std::string& block) const {
-  return std::ranges::count(spoilt_, BlockName{arc, block}.file(), &Spoilt::file) > 0;
+bool BlockWatch::was_spoilt(TableId table, const std::string& block) const {
+  return std::ranges::count(spoilt_, BlockName{table, block}.file(), &Spoilt::file) > 0;
 }
 
-bool BlockWatch::dropped_at(std::size_t node, ArcNumber arc, const std::string& block) const {
+bool BlockWatch::dropped_at(std::size_t node, TableId table, const std::string& block) const {
   const auto* program = ring_.node(node);
-  return program != nullptr && program->block_service()->is_just_deleted(arc, block);
+  return program != nullptr && program->block_service()->is_just_deleted(table, block);
 }
 
-bool BlockWatch::dropped_anywhere(ArcNumber arc, const std::string& block) const {
+bool BlockWatch::dropped_anywhere(TableId table, const std::string& block) const {
   for (std::size_t i = 0; i < ring_.node_count(); ++i)
-    if (dropped_at(i, arc, block)) return true;
+    if (dropped_at(i, table, block)) return true;
   return false;
 }
 
 void BlockWatch::dies(std::size_t node) {
-  for (auto& [arc, blocks] : acknowledged_)
+  for (auto& [table, blocks] : acknowledged_)
     std::erase_if(blocks, [&](const auto& block) {
-      const bool dropped = dropped_at(node, arc, block);
+      const bool dropped = dropped_at(node, table, block);
       if (dropped) dropped_.insert(block);
       return dropped;
     });

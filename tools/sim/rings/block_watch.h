@@ -61,14 +61,14 @@ class BlockWatch final : public NetworkWatch {
   void check_epoch(const SimHost& at, const wire::PutBlock& put);
   bool has_coded_quorum(const std::string& block, std::size_t wiped) const;
   void check_quorum(std::size_t node, const PlacementTable& table, const std::string& block);
-  bool was_spoilt(ArcNumber arc, const std::string& block) const;
-  bool dropped_at(std::size_t node, ArcNumber arc, const std::string& block) const;
-  bool dropped_anywhere(ArcNumber arc, const std::string& block) const;
+  bool was_spoilt(TableId table, const std::string& block) const;
+  bool dropped_at(std::size_t node, TableId table, const std::string& block) const;
+  bool dropped_anywhere(TableId table, const std::string& block) const;
   bool file_is_whole(std::size_t node, const std::string& file) const;
   bool may_hold(ArcNumber arc, const Replica& replica, const std::string& block) const;
 
   RingWorld& ring_;
-  std::map<ArcNumber, std::set<std::string>> acknowledged_;
+  std::map<TableId, std::set<std::string>> acknowledged_;
   std::set<std::string> dropped_;
   /// These replicas have arrived at a node that already knew a later epoch than their version.
   std::set<std::tuple<const SimHost*, std::string, std::uint64_t>> outdated_;

@@ -7,6 +7,7 @@
 
 #include "daemon/arc/keys.h"
 #include "daemon/arc/membership/view_step.h"
+#include "daemon/store/blocks/block_index.h"
 #include "daemon/store/records/log_record.h"
 #include "proto/base/check.h"
 #include "proto/state/defects.h"
@@ -202,7 +203,7 @@ RingWorld::Index RingWorld::make_slot(std::vector<Endpoint> via) {
   };
   slot.disk = std::make_unique<SimDisk>(world_.runtime(), std::move(disk));
   for (std::size_t i = 0; i < options_.further_disks; ++i)
-    slot.disk->attach(further_disk(i), options_.disk.capacity_bytes);
+    slot.disk->attach(further_disk(i), options_.disk.capacity_bytes, {.rotates = i > 0});
   double rate = 1;
   if (options_.clock_rates)
     rate = 0.8 + static_cast<double>(Rng::derived(options_.seed, "clock rate", index).below(46)) / 100;
@@ -519,14 +520,27 @@ std::vector<RingWorld::Index> RingWorld::holders(ArcNumber arc) const {
   return order;
 }
 
-TablePtr RingWorld::table(ArcNumber arc) const {
+TablePtr RingWorld::table(TableId id) const {
   TablePtr newest;
   for (Index i = 0; i < slots_.size(); ++i) {
     const auto* service = node(i) == nullptr ? nullptr : node(i)->block_service();
-    const auto known = service == nullptr ? nullptr : service->tables().known(arc);
+    const auto known = service == nullptr ? nullptr : service->tables().known(id);
     if (known && (!newest || known->version > newest->version)) newest = known;
   }
   return newest;
+}
+
+StorageClasses RingWorld::classes() const {
+  const auto* newest = &wire::Roster::default_instance();
+  for (const auto i : serving_nodes())
+    if (const auto& known = node(i)->roster().known(); known.number() > newest->number()) newest = &known;
+  return newest->classes();
+}
+
+std::vector<RingWorld::Index> RingWorld::nodes_with_tag(std::string_view tag) const {
+  auto nodes = serving_nodes();
+  std::erase_if(nodes, [&](Index i) { return !tag.empty() && !node(i)->blocks()->disks().has_disk_for(tag); });
+  return nodes;
 }
 
 std::optional<RingWorld::Index> RingWorld::index_of(const wire::Peer& node) const {
@@ -536,42 +550,61 @@ std::optional<RingWorld::Index> RingWorld::index_of(const wire::Peer& node) cons
 }
 
 std::vector<RingWorld::Index> RingWorld::holders(const BlockName& block) const {
-  const auto placement = table(block.arc);
-  if (!placement) return holders(block.arc);
+  const auto placement = table(block.table);
+  if (!placement) return holders(block.table.arc());
   std::vector<Index> nodes;
   for (const auto holder : placement->row_of(block.id).holders())
     if (const auto index = index_of(placement->nodes[holder].peer())) nodes.push_back(*index);
   return nodes;
 }
 
-std::string RingWorld::unsettled_blocks(ArcNumber arc) const {
-  const auto placement = table(arc);
-  const auto members = holders(arc);
+std::string RingWorld::unsettled_blocks(TableId id, const std::vector<Index>& nodes, std::size_t holders) const {
+  const auto placement = table(id);
   for (const auto i : serving_nodes()) {
     const auto& service = *node(i)->block_service();
     if (service.is_upgraded() && (upgraded_ || supports(options_.level, feature::kPlacement)) &&
-        (!placement || service.tables().known(arc) == nullptr))
-      return fmt::format("arc {}: node {} has no placement table", arc, i);
-    const auto stored = node(i)->blocks()->buckets(arc);
+        (!placement || service.tables().known(id) == nullptr))
+      return fmt::format("arc {}: node {} has no placement table", id, i);
+    const auto stored = node(i)->blocks()->buckets(id);
     const bool has_strays = placement
                                 ? (stored & ~placement->held_by(placement->index_of(node(i)->self().node()))).any()
-                                : stored.any() && std::ranges::count(members, i) == 0;
-    if (has_strays) return fmt::format("arc {}: node {} keeps blocks that it should not hold", arc, i);
+                                : stored.any() && std::ranges::count(nodes, i) == 0;
+    if (has_strays) return fmt::format("arc {}: node {} keeps blocks that it should not hold", id, i);
   }
   if (!placement) return {};
-  std::vector<bool> serves;
-  for (const auto& listed : placement->nodes)
-    serves.push_back(index_of(listed.peer()).transform([this](Index i) { return serving(i); }).value_or(false));
+  std::vector<bool> serves, fits;
+  for (const auto& listed : placement->nodes) {
+    const auto index = index_of(listed.peer());
+    serves.push_back(index && serving(*index));
+    fits.push_back(serves.back() && (id.is_default() || std::ranges::count(nodes, *index) > 0));
+  }
   for (const auto& row : placement->rows) {
     const auto served =
-        static_cast<std::size_t>(std::ranges::count_if(row.holders(), [&](NodeIndex one) { return serves[one]; }));
+        static_cast<std::size_t>(std::ranges::count_if(row.holders(), [&](NodeIndex one) { return fits[one]; }));
     const bool is_moving = std::ranges::any_of(row.formers(), [&](NodeIndex one) { return serves[one]; });
-    if (served != members.size() || is_moving ||
-        (row.formers().empty() && row.min_copies() != row.min_copies_of_new_blocks()))
-      return fmt::format("arc {}: a bucket has {} holders, of which {} serve, and {} former ones", arc,
+    if (served != holders || is_moving || (row.formers().empty() && row.min_copies() != row.min_copies_of_new_blocks()))
+      return fmt::format("arc {}: a bucket has {} holders, of which {} serve, and {} former ones", id,
                          row.holders().size(), served, row.formers().size());
   }
   return {};
+}
+
+std::string RingWorld::unsettled_class(ClassNumber number, const wire::StorageClass& wanted) const {
+  const auto nodes = nodes_with_tag(wanted.tag());
+  const auto replicas = wanted.replicas() == 0 ? static_cast<std::size_t>(replicas_) : wanted.replicas();
+  for (ArcNumber arc = 0; arc < map().count(); ++arc)
+    if (auto wrong = unsettled_blocks({arc, number}, nodes, std::min(replicas, serving_nodes().size())); !wrong.empty())
+      return wrong;
+  std::string wrong;
+  for (const auto i : wanted.tag().empty() ? std::vector<Index>() : nodes)
+    block_index::scan(*slots_[i]->disk->visible(), {}, {}, [&](const BlockName& name, BlockEntry entry) {
+      const auto* on = node(i)->blocks()->disks().find(entry.disk);
+      if (name.table.storage_class() == number && !entry.damaged && on != nullptr && on->is_readable() &&
+          on->tag() != wanted.tag() && slots_[i]->disk->file(name.file()).size() > Disk::kSmallFileBytesMax)
+        wrong = fmt::format("P12: node {} has {} on a disk with the tag {}", i, name.file(), on->tag());
+      return wrong.empty();
+    });
+  return wrong;
 }
 
 std::string RingWorld::unsettled() const {
@@ -579,6 +612,9 @@ std::string RingWorld::unsettled() const {
   std::vector<std::string> wrong;
   for (ArcNumber arc = 0; arc < map().count(); ++arc)
     if (auto one = unsettled_arc(arc); !one.empty()) wrong.push_back(std::move(one));
+  const auto listed = classes();
+  for (ClassNumber number = 1; number < count_classes(listed); ++number)
+    if (auto one = unsettled_class(number, listed_class(listed, number)); !one.empty()) wrong.push_back(std::move(one));
   return some_of(wrong);
 }
 
@@ -630,7 +666,7 @@ std::string RingWorld::unsettled_arc(ArcNumber number) const {
   for (const auto& [i, raft] : replicas)
     if (raft->commit() + kBehindMax < first.commit() || raft->term() != first.term())
       return fmt::format("arc {}: node {} is behind", number, i);
-  return unsettled_blocks(number);
+  return unsettled_blocks(number, order, order.size());
 }
 
 std::string RingWorld::settle(Duration limit) {

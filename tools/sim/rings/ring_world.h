@@ -53,7 +53,7 @@ struct RingWorldOptions {
   SimDiskOptions disk = {};
   bool check_ring = false;        ///< Zave's invariant; only for failures that her theorem allows.
   bool clock_rates = false;       ///< Nodes' clocks run at 0.8 to 1.25 of the world's.
-  std::size_t further_disks = 0;  ///< Each node has so many, at further_disk(0) and so on.
+  std::size_t further_disks = 0;  ///< Each node has so many, at further_disk(0) and so on. Only that one is an SSD.
   std::size_t zones = 0;          ///< Nodes take turns in so many zones.
   std::function<void(std::size_t, NodeConfig&)> configure = nullptr;  ///< This is called at each start of a node.
 };
@@ -140,7 +140,11 @@ class RingWorld {
   std::vector<Index> holders(ArcNumber arc) const;
 
   /// Returns the newest placement table that a running node knows, or null.
-  TablePtr table(ArcNumber arc) const;
+  TablePtr table(TableId id) const;
+  /// Returns the storage classes of the newest roster that a running node knows.
+  StorageClasses classes() const;
+  /// Returns the nodes that serve, stay, and have a working disk with this tag. An empty tag stands for any.
+  std::vector<Index> nodes_with_tag(std::string_view tag) const;
   /// Returns the nodes that should hold the block.
   std::vector<Index> holders(const BlockName& block) const;
   /// Returns nothing if no disk has this identity any more.
@@ -238,7 +242,9 @@ class RingWorld {
   std::string parts_text(Index index) const;
   std::vector<Index> members_of(ArcNumber arc) const;
   std::string unsettled_arc(ArcNumber arc) const;
-  std::string unsettled_blocks(ArcNumber arc) const;
+  /// `holders` are those that each bucket should have.
+  std::string unsettled_blocks(TableId id, const std::vector<Index>& nodes, std::size_t holders) const;
+  std::string unsettled_class(ClassNumber number, const wire::StorageClass& wanted) const;
   /// Every member with its list, by node and index of position: what to look at when the invariant is broken.
   std::string ring_text() const;
 

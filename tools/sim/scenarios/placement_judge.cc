@@ -41,7 +41,7 @@ std::string describe(const PlacementTable& table, const std::string& block) {
   for (const auto node : row.listed())
     nodes.push_back(fmt::format("{} {} {}", row.is_any_holder(node) ? "holder" : "former",
                                 table.nodes[node].peer().port(), wire::Roster::State_Name(table.nodes[node].state())));
-  return fmt::format("arc {} lists {}", table.arc, fmt::join(nodes, ", "));
+  return fmt::format("arc {} lists {}", table.id, fmt::join(nodes, ", "));
 }
 }  // namespace
 
@@ -77,7 +77,7 @@ void PlacementJudge::disk_destroyed(RingWorld::Index node) {
 std::pair<RingWorld::Index, BlockName> PlacementJudge::damage(const std::string& block, Rng& rng) {
   const auto shards = stored()[block].shards;
   const auto& victim = shards[rng.below(shards.size())];
-  const BlockName name{name_of(block).arc, block, victim.shard};
+  const BlockName name{name_of(block).table, block, victim.shard};
   auto& disk = ring_.disk(victim.node);
   disk.flip_file(name.file(), rng.below(disk.file(name.file()).size()));
   damaged_.insert(block);
@@ -98,20 +98,20 @@ void PlacementJudge::has_settled(Layout layout) {
 
 void PlacementJudge::look() {
   check_entries(looks_++ % ring_.node_count());
-  std::map<ArcNumber, std::pair<TablePtr, std::vector<std::optional<RingWorld::Index>>>> tables;
+  std::map<TableId, std::pair<TablePtr, std::vector<std::optional<RingWorld::Index>>>> tables;
   auto all = stored();
   const auto serving = ring_.serving_nodes();
   for (auto& [block, live] : live_) {
     auto& floor = live.floor;
     const auto& shards = all[block];
-    const auto arc = name_of(block).arc;
-    auto& [table, indices] = tables[arc];
-    if (!table) table = ring_.table(arc);
+    const auto id = name_of(block).table;
+    auto& [table, indices] = tables[id];
+    if (!table) table = ring_.table(id);
     if (table && indices.empty())
       for (const auto& node : table->nodes) indices.push_back(ring_.index_of(node.peer()));
     std::size_t possible = damaged_.contains(block) ? 1 : kReplicasMax;
     for (const auto node : serving) {
-      const auto& known = ring_.node(node)->block_service()->tables().known(arc);
+      const auto& known = ring_.node(node)->block_service()->tables().known(id);
       if (known) possible = std::min(possible, replicas_possible(*known, block));
     }
     if (shards.has_fragments()) possible = std::min(possible, weakest_layout_);
@@ -137,7 +137,7 @@ void PlacementJudge::look() {
 
 bool PlacementJudge::is_newest(const PlacementTable& table) const {
   return std::ranges::all_of(ring_.serving_nodes(), [&](auto node) {
-    const auto& known = ring_.node(node)->block_service()->tables().known(table.arc);
+    const auto& known = ring_.node(node)->block_service()->tables().known(table.id);
     return known && known->version == table.version;
   });
 }
@@ -170,7 +170,7 @@ void PlacementJudge::check_entries(RingWorld::Index node) {
 std::string PlacementJudge::unsettled(Layout layout) const {
   auto all = stored();
   for (const auto& [block, live] : live_) {
-    const auto table = ring_.table(name_of(block).arc);
+    const auto table = ring_.table(name_of(block).table);
     if (!table || table->layout != layout) return "P8: a table does not have the layout " + layout.text();
     BlockShards wanted;
     for (const auto& place : table->places(bucket_of(block), table->layout_for(live.contents.size())))
@@ -186,7 +186,8 @@ std::string PlacementJudge::unsettled(Layout layout) const {
   for (const auto node : ring_.serving_nodes()) {
     Tallies recount;
     block_index::scan(*ring_.disk(node).visible(), {}, {}, [&](const BlockName& name, BlockEntry entry) {
-      recount[{name.arc, bucket_of(name.id), entry.disk, entry.damaged, name.shard}].add(Tally::of(name, entry.length));
+      recount[{name.table, bucket_of(name.id), entry.disk, entry.damaged, name.shard}].add(
+          Tally::of(name, entry.length));
       return true;
     });
     if (recount != ring_.node(node)->blocks()->tallies())
@@ -199,8 +200,8 @@ void PlacementJudge::check_claims(const Health& health) {
   auto all = stored();
   for (const auto& [block, live] : live_) {
     const auto name = name_of(block);
-    const auto& claim = health.arcs[name.arc].blocks;
-    const auto table = ring_.table(name.arc);
+    const auto claim = health.arcs[name.table.arc()].only(name.table.storage_class()).blocks;
+    const auto table = ring_.table(name.table);
     if (!claim || !table) continue;
     const auto quorum =
         all[block].has_fragments() ? 1 : static_cast<int>(write_quorum(table->row_of(block).holders().size()));

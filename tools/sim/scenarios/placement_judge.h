@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "proto/overview/health.h"
+#include "proto/wire/block_id.h"
 #include "proto/wire/block_shards.h"
 #include "tools/sim/rings/ring_world.h"
 
@@ -52,7 +53,9 @@ class PlacementJudge {
 
   Stored stored() const;
   void check_fragment(RingWorld::Index node, const BlockName& name);
-  BlockName name_of(const std::string& block) const { return {ring_.map().arc_of(Id::hash(block)), block}; }
+  BlockName name_of(const std::string& block) const {
+    return {{ring_.map().arc_of(Id::hash(block)), class_of_block(block)}, block};
+  }
   bool is_newest(const PlacementTable& table) const;
   void check_entries(RingWorld::Index node);
 

@@ -2,7 +2,7 @@
 // weights. Each seed goes through some of these episodes: chaos, a missed deletion, a failed disk, a slow join or
 // leave, slow reads, a node with an old table, and buckets that move away and back. One seed in four begins before the
 // upgrade. The scenario "coding" does the same with larger blocks while the layout changes, and adds episodes with
-// damaged shards, and with nodes that are down or replaced.
+// damaged shards, and with nodes that are down or replaced. In some seeds every other block has a storage class.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -32,6 +32,7 @@ class PlacementScenario {
   ScenarioReport run() {
     for (auto& visitor : visitors_) visitor = std::make_unique<Visitor>(ring_);
     if (codes_) administrator_ = std::make_unique<Visitor>(ring_);
+    if (ring_.options().level == kLevelCurrent && Rng::derived(ring_.options().seed, "class").chance(0.4)) add_class();
     visitors_[0]->run([this](FileSystem& files) -> awaitable<void> {
       for (std::size_t i = 0; i < kLiveBlocksMax; ++i) co_await store(files.client());
     });
@@ -125,7 +126,28 @@ class PlacementScenario {
   }
 
   /// A leave needs another node for each fragment.
-  bool has_node_to_spare() { return ring_.members().size() > std::max(widest_, std::size_t{3}); }
+  bool has_node_to_spare() { return ring_.members().size() > std::max(widest_, std::size_t{3}) + broken_ssds_; }
+
+  /// A wide code needs every node, so its class gets the tag that the first disks have.
+  void add_class() {
+    class_tag_ = codes_ || ring_.options().further_disks == 0 ? kHddTag : kSsdTag;
+    change_ring(*visitors_[0], [this](wire::RingSettings& settings) {
+      extend_classes(*settings.mutable_classes(), 2);
+      settings.mutable_classes(1)->set_tag(class_tag_);
+      settings.mutable_classes(1)->set_replicas(static_cast<std::uint32_t>(ring_.options().replicas));
+    });
+    wait_until([this] { return ring_.classes().empty() ? "the roster lacks the class" : ring_.unsettled(); });
+  }
+
+  static void change_ring(Visitor& visitor, const std::function<void(wire::RingSettings&)>& edit) {
+    visitor.run([&](FileSystem& files) -> awaitable<void> {
+      const auto change = [&](wire::RingSettings& settings) {
+        edit(settings);
+        return Result<void>();
+      };
+      while (!co_await change_settings(ring_client_of(files), change)) co_await files.client().runtime().sleep(500ms);
+    });
+  }
 
   void change_layout() {
     constexpr std::array<Layout, 7> kLayouts{{{}, {}, {2, 1}, {3, 1}, {2, 2}, {3, 2}, {4, 2}}};
@@ -135,12 +157,9 @@ class PlacementScenario {
     widest_ = std::max(widest_, layout_.width());
     judge_.expect_layout(layout_);
     ring_.world().note("the layout becomes " + layout_.text());
-    administrator_->run([this](FileSystem& files) -> awaitable<void> {
-      const auto change = [this](wire::RingSettings& settings) {
-        settings.set_layout(layout_.number());
-        return Result<void>();
-      };
-      while (!co_await change_settings(ring_client_of(files), change)) co_await files.client().runtime().sleep(500ms);
+    change_ring(*administrator_, [this](wire::RingSettings& settings) {
+      settings.set_layout(layout_.number());
+      if (!class_tag_.empty()) settings.mutable_classes(1)->set_layout(layout_.number());
     });
     ++layouts_;
   }
@@ -148,7 +167,8 @@ class PlacementScenario {
   // ---- The programs ----
 
   awaitable<bool> store(Client& client) {
-    auto block = block_id(kRootIno, client.last_session(), ++last_block_);
+    ++last_block_;
+    auto block = block_id(kRootIno, client.last_session(), last_block_, class_tag_.empty() ? 0 : last_block_ % 2);
     const auto contents = new_contents();
     const auto stored = co_await client.put_block(block, contents);
     if (stored) judge_.acknowledged(block, contents);
@@ -157,8 +177,8 @@ class PlacementScenario {
 
   awaitable<Result<void>> remove(Client& client, std::string block) {
     judge_.forget(block);
-    const auto arc = client.arc_of_block(block);
-    co_return co_await client.drop_blocks(arc, std::vector(1, block));
+    const auto table = client.table_of_block(block);
+    co_return co_await client.drop_blocks(table, std::vector(1, block));
   }
 
   awaitable<void> read(Client& client, std::string block, bool may_fail) {
@@ -230,7 +250,12 @@ class PlacementScenario {
   }
 
   void check_rest() {
-    const auto versions = [this] { return std::pair(ring_.table(0)->version, ring_.table(1)->version); };
+    const auto versions = [this] {
+      std::uint64_t sum = 0;
+      for (ClassNumber number = 0; number < count_classes(ring_.classes()); ++number)
+        sum += ring_.table({0, number})->version + ring_.table({1, number})->version;
+      return sum;
+    };
     if (!ring_.violations().empty()) return;
     auto before = versions();
     wait_until([&] {
@@ -316,6 +341,10 @@ class PlacementScenario {
         ring_.disk(node).state_of(path) != VolumeState::mounted)
       return;
     const auto state = std::array{VolumeState::unmounted, VolumeState::broken, VolumeState::hung}.at(rng_.below(3));
+    if (state == VolumeState::broken && class_tag_ == kSsdTag && path == further_disk(0)) {
+      if (!has_node_to_spare()) return;
+      ++broken_ssds_;
+    }
     ring_.disk(node).set_state(path, state);
     judge_.disk_destroyed(node);
     under_load(false, [&] {
@@ -385,7 +414,7 @@ class PlacementScenario {
         co_await at_once(client.runtime(), live.size(), live.size(), [&](std::size_t i) -> awaitable<Result<void>> {
           Request request;
           auto& get = *request.header.mutable_get_block();
-          get.set_arc(client.arc_of_block(live[i]));
+          get.set_table(client.table_of_block(live[i]).number());
           get.set_block(live[i]);
           get.set_length(kBlockBytesMax);
           get.set_direct(true);
@@ -437,7 +466,7 @@ class PlacementScenario {
     visitors_[0]->run([&](FileSystem& files) -> awaitable<void> {
       for (const auto& [node, name] : shards) {
         Request request;
-        auto& get = *request.header.mutable_get_block() = whole_block(name.arc, name.id, Priority::user);
+        auto& get = *request.header.mutable_get_block() = whole_block(name.table, name.id, Priority::user);
         get.set_here(true);
         get.set_shard(name.shard.number());
         std::ignore =
@@ -487,6 +516,8 @@ class PlacementScenario {
   std::unique_ptr<Visitor> administrator_;
   Layout layout_;
   std::size_t widest_ = 0;  ///< Tables may still have a code of so many fragments.
+  std::string class_tag_;   ///< It is empty unless the ring has a second class.
+  std::size_t broken_ssds_ = 0;
   EventQueue::Id next_look_{};
   std::uint64_t last_block_ = 0, reads_ = 0, layouts_ = 0;
   bool is_working_ = false;

@@ -56,8 +56,8 @@ awaitable<Result<std::string>> Stage::left_over(Client& client) {
   CO_TRY(const auto removed, co_await list_removed(client, kRootIno));
   if (!removed.empty()) left += " R2: removed names";
   for (const auto index : ring_.serving_nodes())
-    for (const auto* blocks = ring_.node(index)->blocks(); const auto arc : blocks->arcs())
-      if (!blocks->usage(arc).is_empty()) left += fmt::format(" R2, R8: blocks on node {}", index);
+    for (const auto* blocks = ring_.node(index)->blocks(); const auto table : blocks->tables())
+      if (!blocks->usage(table).is_empty()) left += fmt::format(" R2, R8: blocks on node {}", index);
   co_return left;
 }
 

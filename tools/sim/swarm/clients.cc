@@ -132,7 +132,7 @@ void Clients::drop_blocks(Client& client, std::deque<std::string> blocks) {
 awaitable<void> Clients::drop(Client& client, std::deque<std::string> blocks) {
   for (const auto& block : blocks)
     std::ignore = co_await client.call([&](FileSystem& files, CallNumber) {
-      return files.client().drop_blocks(files.client().arc_of_block(block), std::vector(1, block));
+      return files.client().drop_blocks(files.client().table_of_block(block), std::vector(1, block));
     });
   --tasks_;
 }

@@ -42,6 +42,7 @@ struct SimDisk::Further {
   std::uint64_t filesystem;
   std::optional<std::string> marker;
   std::string owner;
+  DeviceKind kind;
   VolumeState state = VolumeState::mounted;
   std::shared_ptr<Disk> handle;  ///< It lasts until the node crashes.
 };
@@ -62,7 +63,8 @@ class SimDisk::VolumeHandle final : public ExtraVolume {
     co_return VolumeProbe{.marker = (*found)->marker,
                           .is_empty = !(*found)->marker,
                           .filesystem = (*found)->filesystem,
-                          .owner = (*found)->owner};
+                          .owner = (*found)->owner,
+                          .kind = (*found)->kind};
   }
   awaitable<Result<void>> open(std::string marker) override {
     CO_TRY(const auto found, co_await reach());
@@ -478,15 +480,17 @@ std::function<void()> SimDisk::save_first() {
 
 void SimDisk::wipe() {
   wipe_first();
-  for (const auto& [path, further] : Furthers(*further_)) attach(path, further->disk.options().capacity_bytes);
+  for (const auto& [path, further] : Furthers(*further_))
+    attach(path, further->disk.options().capacity_bytes, further->kind);
 }
 
-void SimDisk::attach(const std::string& path, std::uint64_t capacity_bytes) {
+void SimDisk::attach(const std::string& path, std::uint64_t capacity_bytes, DeviceKind kind) {
   auto options = platter_->options;
   options.capacity_bytes = capacity_bytes;
   auto& further = (*further_)[path];
   if (further) further->disk.crash(Crash::process_kill);
   further = std::make_shared<Further>(platter_->world, options);
+  further->kind = kind;
 }
 
 void SimDisk::set_state(const std::string& path, VolumeState state) {

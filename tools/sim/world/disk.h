@@ -93,7 +93,7 @@ class SimDisk {
   void wipe_all_but(const std::string& from, const std::string& to);
 
   /// Mounts an empty further disk at the path, in the place of the one that may be there.
-  void attach(const std::string& path, std::uint64_t capacity_bytes);
+  void attach(const std::string& path, std::uint64_t capacity_bytes, DeviceKind kind = {});
   void set_state(const std::string& path, VolumeState state);
   VolumeState state_of(const std::string& path) const;
   /// May be changed at any time.

@@ -19,6 +19,7 @@
 #include "fuse/fs/core/inode/writing.h"
 #include "fuse/fs/handoff/written.h"
 #include "proto/base/task.h"
+#include "proto/wire/table_id.h"
 
 namespace chordfs::fs {
 
@@ -43,6 +44,7 @@ struct InodeState {
   KernelPages pages;
 
   Writing writing;
+  std::optional<ClassNumber> dirty_class;  ///< DirtyData counts the dirty data for it.
   WaitingWrites waiting_writes;
   WrittenMemos written;
   Appending appending;
