@@ -46,12 +46,13 @@ _chordfs_options() {  # The options of a subcommand.
     du) echo --help --via --plain --json --check ;;
     quota) echo --help --via --plain --json --size --files ;;
     replicas | coding) echo --help --via --plain --json --no-wait --force ;;
-    disk) echo --help --via --plain --json --no-wait --force ;;
+    disk) echo --help --via --plain --json --no-wait --force --tags ;;
+    class) echo --help --via --plain --json --disks --replicas --code --then --after --name --new-only --dry-run --ageing --aging --no-wait --force ;;
     repair-rate | rebalance) echo --help --via --plain --json ;;
     '') echo --help --version ;;
   esac
 }
-_chordfs_subcommands='ring status watch top doctor explain trace fingers files locate verify can-stop maintenance leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot mirror du quota replicas timeouts coding disk repair-rate rebalance volume-plugin csi'
+_chordfs_subcommands='ring status watch top doctor explain trace fingers files locate verify can-stop maintenance leave forget recover upgrade invite join setup keys revoke secure ls cat put get mkdir mv rm trash restore keep-deleted snapshot mirror du quota replicas timeouts class coding disk repair-rate rebalance volume-plugin csi'
 
 # What a typed word means once the shell has read it: "two\ words" is "two words". Sets `plain`. Never eval: the word may
 # hold whatever the names in the ring hold.
@@ -106,13 +107,13 @@ _chordfs() {
   for ((i = 1; i < COMP_CWORD; ++i)); do
     case ${COMP_WORDS[i]} in
       --via) via=${COMP_WORDS[++i]} ;;
-      --limit | --count | --below | --uses | --for | --at | --to | --from | --rate | --every | --keep | --size | --files | --lock | --session | --slower-than) ((++i)) ;;
+      --limit | --count | --below | --uses | --for | --at | --to | --from | --rate | --every | --keep | --size | --files | --lock | --session | --slower-than | --disks | --replicas | --code | --then | --after | --name) ((++i)) ;;
       -?*) ;;
       *) if [[ -z $subcommand ]]; then subcommand=${COMP_WORDS[i]}; else ((++place)); fi ;;
     esac
   done
   case $previous in
-    --via | --limit | --count | --uses | --for | --at | --from | --rate | --every | --keep | --size | --files | --lock | --session | --slower-than) return ;;
+    --via | --limit | --count | --uses | --for | --at | --from | --rate | --every | --keep | --size | --files | --lock | --session | --slower-than | --disks | --replicas | --code | --then | --after | --name) return ;;
     --below | --to) _chordfs_paths "$current"; return ;;
   esac
   if [[ $current == -?* ]]; then
@@ -123,7 +124,7 @@ _chordfs() {
     :* | help:0) mapfile -t COMPREPLY < <(compgen -W "$_chordfs_subcommands" -- "$current") ;;
     put:0 | get:1 | trace:0 | volume-plugin:0) _chordfs_local "$current" ;;
     put:1 | get:0 | ls:0 | locate:0 | explain:0 | mv:[01] | cat:* | rm:* | mkdir:*) _chordfs_paths "$current" ;;
-    trash:0 | restore:0 | du:0 | quota:1 | csi:1 | snapshot:1 | mirror:1 | invite:1) _chordfs_paths "$current" ;;
+    trash:0 | restore:0 | du:0 | quota:1 | class:1 | csi:1 | snapshot:1 | mirror:1 | invite:1) _chordfs_paths "$current" ;;
     snapshot:0)
       mapfile -t COMPREPLY < <(compgen -W 'ls diff rm restore' -- "$current")
       _chordfs_paths "$current"
@@ -133,7 +134,8 @@ _chordfs() {
     quota:0) mapfile -t COMPREPLY < <(compgen -W 'set ls rm' -- "$current") ;;
     replicas:0) mapfile -t COMPREPLY < <(compgen -W '1 3 5 7' -- "$current") ;;
     invite:0) mapfile -t COMPREPLY < <(compgen -W 'mount admin node mirror' -- "$current") ;;
-    disk:0) mapfile -t COMPREPLY < <(compgen -W 'ls add adopt drain forget' -- "$current") ;;
+    disk:0) mapfile -t COMPREPLY < <(compgen -W 'ls add adopt drain forget tag' -- "$current") ;;
+    class:0) mapfile -t COMPREPLY < <(compgen -W 'ls create change get set unset apply' -- "$current") ;;
     coding:0) mapfile -t COMPREPLY < <(compgen -W 'off 2+1 4+2 8+3' -- "$current") ;;
     rebalance:0) mapfile -t COMPREPLY < <(compgen -W 'pause resume' -- "$current") ;;
     disk:1 | fingers:0 | files:0 | can-stop:* | maintenance:* | leave:0 | forget:0) _chordfs_nodes "$current" ;;

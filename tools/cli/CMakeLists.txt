@@ -28,6 +28,10 @@ chordfs_library(chordfs_cli_retention
     retention/restore_choice.cc retention/snapshot.cc retention/trash.cc
   DEPENDS chordfs_cli_frame)
 
+chordfs_library(chordfs_cli_classes
+  SOURCES classes/class.cc classes/definitions.cc classes/directories.cc
+  DEPENDS chordfs_cli_frame)
+
 chordfs_library(chordfs_cli_volumes
   SOURCES volumes/child_call.cc volumes/volume_layout.cc volumes/volume_plugin.cc volumes/volume_protocol.cc
     volumes/volume_store.cc
@@ -40,7 +44,8 @@ chordfs_library(chordfs_cli_mirror
 # All subcommands. A library, so that tests link it.
 chordfs_library(chordfs_cli
   SOURCES subcommands.cc
-  DEPENDS chordfs_cli_admin chordfs_cli_inspect chordfs_cli_mirror chordfs_cli_retention chordfs_cli_volumes)
+  DEPENDS chordfs_cli_admin chordfs_cli_classes chordfs_cli_inspect chordfs_cli_mirror chordfs_cli_retention
+    chordfs_cli_volumes)
 
 chordfs_program(chordfs
   SOURCES main.cc

@@ -14,7 +14,7 @@ void add_all(Program& program) {
   group("Monitoring commands", {add_status, add_ring, add_watch, add_top, add_doctor, add_verify});
   group("Cluster commands", {add_setup, add_can_stop, add_maintenance, add_leave, add_forget, add_recover, add_replicas,
                              add_timeouts, add_upgrade, add_volume_plugin, add_csi});
-  group("Capacity commands", {add_coding, add_disk, add_repair_rate, add_rebalance});
+  group("Capacity commands", {add_class, add_coding, add_disk, add_repair_rate, add_rebalance});
   group("Access commands", {add_invite, add_join, add_keys, add_revoke, add_secure});
   group("Snapshot, trash and quota commands",
         {add_snapshot, add_mirror, add_trash, add_restore, add_keep_deleted, add_quota, add_du});

@@ -77,6 +77,7 @@ void add_explain(Program& program);
 void add_disk(Program& program);
 void add_repair_rate(Program& program);
 void add_timeouts(Program& program);
+void add_class(Program& program);
 void add_coding(Program& program);
 void add_rebalance(Program& program);
 void add_forget(Program& program);

@@ -1,0 +1,242 @@
+#include "tools/tree/class_walk.h"
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+#include "proto/base/at_once.h"
+#include "proto/base/reached.h"
+#include "proto/client/whole_ring.h"
+#include "proto/overview/health.h"
+#include "proto/snapshots/ring_time.h"
+#include "tools/tree/paths.h"
+
+namespace chordfs::cli {
+
+namespace {
+
+constexpr std::size_t kFilesAtOnce = 16;
+constexpr Duration kHealthTrustedFor = 2s;
+/// In a large ring the looks at its health take at most a tenth of the time.
+constexpr int kRestAfterLook = 10;
+
+/// A move trades a complete block for one that only a quorum may have, so it waits while the target is degraded.
+class HealthGate {
+ public:
+  HealthGate(RingClient& client, std::function<void(const std::string&)> paused)
+      : client_(client), paused_(std::move(paused)) {}
+
+  awaitable<Result<void>> wait_until_healthy(ClassNumber number) {
+    const auto turn = co_await looking_.acquire();
+    auto& runtime = client_.runtime();
+    for (bool has_paused = false;; co_await runtime.sleep(trusted_until_ - runtime.now())) {
+      if (runtime.now() >= trusted_until_) CO_TRY_VOID(co_await look());
+      if (healthy_[number]) co_return Result<void>();
+      REACHED("migration waits for a degraded class");
+      if (paused_ && !std::exchange(has_paused, true)) paused_(class_name(classes_, number));
+    }
+  }
+
+ private:
+  awaitable<Result<void>> look() {
+    const auto began = client_.runtime().now();
+    CO_TRY(const auto health, co_await look_at_health(client_));
+    const auto now = client_.runtime().now();
+    classes_ = health.map.classes;
+    healthy_ = ClassSet().set(kDefaultClass, health.well());
+    for (std::size_t number = 0; number < health.classes.size(); ++number)
+      healthy_[number] = health.classes[number].arcs_degraded == 0;
+    trusted_until_ =
+        now + std::clamp<Duration>(kRestAfterLook * (now - began), kHealthTrustedFor, 5 * kHealthTrustedFor);
+    co_return Result<void>();
+  }
+
+  RingClient& client_;
+  const std::function<void(const std::string&)> paused_;
+  StorageClasses classes_;
+  ClassSet healthy_;
+  Time trusted_until_ = Time::min();
+  Semaphore looking_{1};
+};
+
+class ClassWalk {
+ public:
+  ClassWalk(RingClient& client, FileSystem& files, ApplyRequest request, StorageClasses classes, std::int64_t now)
+      : files_(files),
+        request_(std::move(request)),
+        classes_(std::move(classes)),
+        now_(now),
+        gate_(client, request_.paused) {}
+
+  awaitable<Result<Applied>> run() {
+    CO_TRY(auto source, co_await class_source_of(files_, request_.dir));
+    pending_.push_back({.ino = request_.dir,
+                        .path = request_.path,
+                        .number = request_.as_if.value_or(source.number),
+                        .with_snapshots = std::move(source.with_snapshots)});
+    while (!pending_.empty()) {
+      auto dir = std::move(pending_.back());
+      pending_.pop_back();
+      const auto path = dir.path;
+      if (const auto done = co_await visit(std::move(dir)); !done && !removed_meanwhile(done.code()))
+        co_return about(path, done.error());
+    }
+    co_return std::move(applied_);
+  }
+
+ private:
+  using Scope = ApplyRequest::Scope;
+  struct Directory {
+    Ino ino = 0;
+    std::string path;
+    ClassNumber number = kDefaultClass;
+    std::set<Ino> with_snapshots;
+  };
+
+  awaitable<Result<void>> set_class(const wire::Attr& attr, ClassNumber number) {
+    if (class_of(attr) == number || request_.is_dry_run) co_return Result<void>();
+    wire::SetClass change;
+    change.set_ino(attr.ino());
+    change.set_storage_class(number);
+    co_return co_await files_.set_class(std::move(change));
+  }
+
+  /// The directory gets its class before it is listed, so that no new file is missed.
+  awaitable<Result<void>> visit(Directory dir) {
+    CO_TRY(const auto attr, co_await files_.get_attributes(dir.ino));
+    if (attr.is_class_root() && dir.ino != request_.dir) dir.number = class_of(attr);
+    if (attr.has_snapshots()) dir.with_snapshots.insert(dir.ino);
+    if (attr.read_only() && request_.scope != Scope::directories) {
+      applied_.mirrors.push_back(dir.path);
+      co_return Result<void>();
+    }
+    if (request_.scope != Scope::ageing) CO_TRY_VOID(co_await set_class(attr, dir.number));
+    const bool has_work = request_.scope == Scope::all ||
+                          (request_.scope == Scope::ageing && listed_class(classes_, dir.number).after_seconds() != 0);
+    for (std::uint64_t cookie = 0;;) {
+      CO_TRY(auto entries, co_await files_.read_directory(dir.ino, cookie, kEntriesPerAsk, has_work));
+      if (entries.empty()) co_return Result<void>();
+      cookie = entries.back().cookie;
+      for (const auto& entry : entries)
+        if (entry.type == wire::FILE_DIRECTORY)
+          pending_.push_back({entry.ino, joined(dir.path, entry.name), dir.number, dir.with_snapshots});
+      std::erase_if(entries,
+                    [&](const DirectoryEntry& entry) { return !has_work || entry.type != wire::FILE_REGULAR; });
+      CO_TRY_VOID(co_await at_once(files_.client().runtime(), entries.size(), kFilesAtOnce,
+                                   [&](std::size_t i) { return visit_file(dir, entries[i]); }));
+    }
+  }
+
+  awaitable<Result<void>> visit_file(const Directory& dir, const DirectoryEntry& entry) {
+    const auto attr = entry.attr ? Result<wire::Attr>(*entry.attr) : co_await files_.get_attributes(entry.ino);
+    if (!attr) co_return removed_meanwhile(attr.code()) ? Result<void>() : attr.error();
+    // A file with several names belongs to the directory in which it counts for quotas.
+    if (attr->nlink() > 1 && attr->parent() != 0 && attr->parent() != dir.ino) co_return Result<void>();
+    const auto age =
+        attr->mtime() < now_
+            ? (static_cast<std::uint64_t>(now_) - static_cast<std::uint64_t>(attr->mtime())) / 1'000'000'000
+            : 0;
+    const auto wanted = aged_class(classes_, dir.number, age);
+    const bool is_concerned =
+        request_.scope != Scope::ageing || wanted != dir.number || ages_into(classes_, dir.number, class_of(*attr));
+    std::uint64_t moved = 0;
+    const auto done = is_concerned ? co_await move_file(*attr, wanted, moved) : Result<void>();
+    ++applied_.files;
+    applied_.files_moved += moved > 0 ? 1 : 0;
+    applied_.bytes_moved += moved;
+    if (moved > 0) applied_.with_snapshots.insert(dir.with_snapshots.begin(), dir.with_snapshots.end());
+    advance(attr->allocated() - std::min(attr->allocated(), request_.is_dry_run ? 0 : moved));
+    co_return done ? done : note_left(joined(dir.path, entry.name), wanted, done.error());
+  }
+
+  awaitable<Result<void>> move_file(const wire::Attr& attr, ClassNumber wanted, std::uint64_t& moved) {
+    if (request_.is_dry_run) {
+      CO_TRY(const auto bytes, co_await files_.bytes_by_class(attr.ino()));
+      moved = std::reduce(bytes.begin(), bytes.end()) - bytes.at(wanted);
+      co_return Result<void>();
+    }
+    // A file of a full class could not be written any more.
+    if (full_[wanted] && class_of(attr) != wanted) co_return Error{Errc::disk_full, {}};
+    CO_TRY_VOID(co_await set_class(attr, wanted));
+    co_return co_await files_.migrate(
+        attr.ino(), {.before_copy = std::bind_front(&ClassWalk::before_copy, this), .moved = [&](std::uint64_t bytes) {
+                       moved += bytes;
+                       advance(bytes);
+                     }});
+  }
+
+  awaitable<Result<void>> before_copy(ClassNumber number) {
+    if (full_[number]) co_return Error{Errc::disk_full, {}};
+    co_return request_.ignores_health ? Result<void>() : co_await gate_.wait_until_healthy(number);
+  }
+
+  /// Returns the error if it concerns more than this file.
+  Result<void> note_left(std::string path, ClassNumber wanted, const Error& error) {
+    auto why = error.context;
+    if (removed_meanwhile(error.code)) return {};
+    if (error.code == Errc::disk_full) {
+      full_.set(wanted);
+      why = "class " + class_name(classes_, wanted) + " is full";
+    } else if (error.code == Errc::read_only) {
+      why = "it has a name in a mirror";
+    } else if (error.code != Errc::would_block && error.code != Errc::not_permitted && error.code != Errc::corrupt &&
+               error.code != Errc::io_error) {
+      return error;
+    }
+    if (++applied_.files_left <= kLeftListedMax) applied_.left.push_back({std::move(path), std::move(why)});
+    return {};
+  }
+
+  void advance(std::uint64_t bytes) {
+    reached_ += bytes;
+    if (request_.reached) request_.reached(reached_);
+  }
+
+  FileSystem& files_;
+  const ApplyRequest request_;
+  const StorageClasses classes_;
+  const std::int64_t now_;
+  HealthGate gate_;
+  std::vector<Directory> pending_;
+  ClassSet full_;
+  std::uint64_t reached_ = 0;
+  Applied applied_;
+};
+
+}  // namespace
+
+awaitable<Result<ClassSource>> class_source_of(FileSystem& files, Ino dir) {
+  ClassSource source;
+  for (std::set<Ino> seen; dir != 0 && seen.insert(dir).second;) {
+    CO_TRY(const auto attr, co_await files.get_attributes(dir));
+    if (attr.has_snapshots()) source.with_snapshots.insert(dir);
+    if (attr.is_class_root() && source.root == 0) {
+      source.root = dir;
+      source.number = class_of(attr);
+    }
+    dir = attr.parent();
+  }
+  co_return source;
+}
+
+awaitable<Result<Applied>> apply_classes(RingClient& client, FileSystem& files, ApplyRequest request) {
+  CO_TRY(auto classes, co_await read_classes(client));
+  const bool ages = std::ranges::any_of(classes, [](const auto& one) { return one.after_seconds() != 0; });
+  if (request.scope == ApplyRequest::Scope::ageing && !ages) co_return Applied();
+  RingTime time;
+  if (ages) {
+    CO_TRY(time, co_await ring_time(client));
+  }
+  ClassWalk walk(client, files, std::move(request), std::move(classes), time.earliest);
+  co_return co_await walk.run();
+}
+
+awaitable<Result<void>> set_directory_class(FileSystem& files, Ino dir, ClassNumber number, bool is_own) {
+  wire::SetClass change;
+  change.set_ino(dir);
+  change.set_storage_class(number);
+  change.set_is_root(is_own);
+  return files.set_class(std::move(change));
+}
+
+}  // namespace chordfs::cli
