@@ -7,7 +7,9 @@
 #include <charconv>
 
 #include "proto/base/text/quantities.h"
+#include "proto/base/text/words.h"
 #include "proto/wire/posix/names.h"
+#include "proto/wire/storage_class.h"
 #include "tools/cli/output/text.h"
 
 namespace chordfs::cli {
@@ -30,6 +32,8 @@ Result<VolumeOptions> parse_volume_options(const std::map<std::string, std::stri
       TRY(options.bytes, parse_size(value));
     } else if (name == "files") {
       TRY(options.files, parse_count(value));
+    } else if (name == "class") {
+      TRY_VOID(check_class_name(options.storage_class = lower_case(trimmed(value))));
     } else if (name == "uid") {
       TRY(options.uid, parse_id(name, value, 10, kIdMax));
     } else if (name == "gid") {
@@ -37,8 +41,9 @@ Result<VolumeOptions> parse_volume_options(const std::map<std::string, std::stri
     } else if (name == "mode") {
       TRY(options.mode, parse_id(name, value, 8, kModeMax));
     } else {
-      return {Errc::invalid, fmt::format("unknown volume option '{}': the options are size, files, uid, gid and mode",
-                                         printable(name))};
+      return {Errc::invalid,
+              fmt::format("unknown volume option '{}': the options are size, files, class, uid, gid and mode",
+                          printable(name))};
     }
   }
   return options;

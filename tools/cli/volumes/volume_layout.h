@@ -19,9 +19,10 @@ inline constexpr std::uint32_t kVolumeModeDefault = 0755;
 struct VolumeOptions {
   std::uint64_t bytes = 0, files = 0;  ///< Zero is no limit.
   std::optional<std::uint32_t> uid, gid, mode;
+  std::string storage_class = {};  ///< Without one the volume has the class of the directory of all volumes.
 };
 
-/// Reads size, files, uid, gid and mode.
+/// Reads size, files, class, uid, gid and mode.
 Result<VolumeOptions> parse_volume_options(const std::map<std::string, std::string>& typed);
 
 /// Docker has the same rule. It keeps names from leaving the directory, and away from its dot-files.

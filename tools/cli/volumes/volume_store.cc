@@ -194,12 +194,16 @@ Result<void> VolumeStore::prepare(const VolumePath& path, const VolumeOptions& o
       ::chown(path.c_str(), options.uid.value_or(kKeep), options.gid.value_or(kKeep)) != 0 ||
       ::chmod(path.c_str(), options.mode.value_or(kVolumeModeDefault)) != 0)
     return failure_at(path);
+  const auto run = [](std::vector<std::string> words) -> Result<void> {
+    words.insert(words.begin(), "/proc/self/exe");
+    const auto ended = run_program(words, {}, Complaints::in_output);
+    return ended.code == 0 ? Result<void>() : Error{Errc::io_error, std::string(trimmed(ended.output))};
+  };
+  if (!options.storage_class.empty())
+    TRY_VOID(run({"class", "set", path.string(), options.storage_class, "--new-only"}));
   if (options.bytes == 0 && options.files == 0) return {};
-  const auto ended = run_program({"/proc/self/exe", "quota", "set", path.string(), "--size",
-                                  std::to_string(options.bytes), "--files", std::to_string(options.files)},
-                                 {}, Complaints::in_output);
-  if (ended.code != 0) return {Errc::io_error, std::string(trimmed(ended.output))};
-  return {};
+  return run({"quota", "set", path.string(), "--size", std::to_string(options.bytes), "--files",
+              std::to_string(options.files)});
 }
 
 Result<void> VolumeStore::create(const std::string& name, const VolumeOptions& options) const {

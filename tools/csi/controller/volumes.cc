@@ -18,6 +18,7 @@
 #include "tools/csi/controller/snapshots.h"
 #include "tools/csi/protocol/promotion.h"
 #include "tools/csi/protocol/server.h"
+#include "tools/tree/class_walk.h"
 #include "tools/tree/paths.h"
 #include "tools/tree/roll_back.h"
 #include "tools/tree/sums.h"
@@ -230,7 +231,18 @@ class VolumeCreation {
     co_return snapshot;
   }
 
+  awaitable<Result<std::optional<ClassNumber>>> wanted_class() {
+    if (options_.storage_class.empty()) co_return std::optional<ClassNumber>();
+    CO_TRY_VOID(co_await require_feature(directory_.client(), feature::kStorageClasses));
+    CO_TRY(const auto classes, co_await read_classes(directory_.client()));
+    const auto number = find_class(classes, options_.storage_class);
+    // To the caller, not_found would mean the volume's source.
+    if (!number) co_return Error{Errc::invalid, number.error().context};
+    co_return std::optional(*number);
+  }
+
   awaitable<Result<void>> build(bool is_repeat) {
+    CO_TRY(const auto storage_class, co_await wanted_class());
     std::optional<wire::Snapshot> source;
     if (restored_ || cloned_) {
       CO_TRY(source, co_await (restored_ ? begin_restore(is_repeat) : begin_clone(is_repeat)));
@@ -239,6 +251,7 @@ class VolumeCreation {
     }
     const auto unfinished = cli::unfinished_name(name_);
     CO_TRY(const auto ino, co_await directory_.folder(unfinished));
+    if (storage_class) CO_TRY_VOID(co_await cli::set_directory_class(files_, ino, *storage_class, true));
     const auto files = static_cast<std::int64_t>(std::min<std::uint64_t>(options_.files, cli::kQuotaMax));
     const auto quota = wire::amount_of(size_, files);
     auto while_copying = quota;
