@@ -12,10 +12,11 @@ message(STATUS "Installing: ${root}${ETC}/node.toml")
 file(INSTALL ${CMAKE_CURRENT_LIST_DIR}/service/node.toml DESTINATION ${ETC})
 # A unit names absolute paths, and an archive does not know where it will be unpacked.
 if("$ENV{CHORDFS_PACKAGE}" MATCHES "^(DEB|RPM)?$")
-  foreach(unit chordfs-node chordfs-mirror chordfs-volume-plugin)
+  foreach(unit chordfs-node chordfs-ageing chordfs-mirror chordfs-volume-plugin)
     configure_file(${CMAKE_CURRENT_LIST_DIR}/service/${unit}.service.in
       "${root}${CMAKE_INSTALL_PREFIX}/lib/systemd/system/${unit}.service" @ONLY)
   endforeach()
+  file(INSTALL ${CMAKE_CURRENT_LIST_DIR}/service/chordfs-ageing.timer DESTINATION ${CMAKE_INSTALL_PREFIX}/lib/systemd/system)
 endif()
 
 # mount(8) and umount(8) look for their helpers in /sbin, which is /usr/sbin, and nowhere else.

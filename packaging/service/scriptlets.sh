@@ -65,7 +65,7 @@ after_install() {
 }
 
 before_removal() {
-  if has_systemd; then systemctl --quiet disable --now chordfs-mirror chordfs-node chordfs-volume-plugin || true; fi
+  if has_systemd; then systemctl --quiet disable --now chordfs-ageing.timer chordfs-mirror chordfs-node chordfs-volume-plugin || true; fi
   if [ -f /etc/updatedb.conf ]; then sed -i --follow-symlinks '/^[[:space:]]*PRUNEFS/s/fuse\.chordfs \{0,1\}//' /etc/updatedb.conf; fi
 }
 
