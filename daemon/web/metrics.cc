@@ -112,7 +112,7 @@ void add_blocks(Page& page, const wire::BlockStatus& blocks) {
       .row(1, {{"coding", layout.text()}});
   page.gauge("chordfs_fragment_bytes", "Bytes of erasure-coded fragments on this node.", fragment_bytes(blocks));
   page.gauge("chordfs_unconverted_bytes",
-             "Bytes on this node that are not yet converted to the ring's erasure code, or back to replicas.",
+             "Bytes on this node that are not yet converted to the erasure code of their class, or back to replicas.",
              unconverted_bytes(blocks, layout));
   page.gauge("chordfs_coded_arcs_degraded", "Arcs in which coded blocks of this node lack fragments.",
              blocks.arcs_degraded());
@@ -137,6 +137,31 @@ void add_blocks(Page& page, const wire::BlockStatus& blocks) {
   for_each_disk("chordfs_data_disk_block_bytes", "The bytes of blocks on the disk.", &wire::DiskStatus::block_bytes);
   for_each_disk("chordfs_data_disk_quarantined_bytes", "The bytes of quarantined garbage, which count as free.",
                 &wire::DiskStatus::quarantined_bytes);
+}
+
+void add_classes(Page& page, const std::vector<ClassHealth>& classes) {
+  page.family(MetricType::Gauge, "chordfs_ring_class_info", "The disks and the redundancy of each storage class.");
+  for (const auto& one : classes)
+    page.row(1, {{"class", one.name},
+                 {"disks", one.tag},
+                 {"replicas", std::to_string(one.replicas)},
+                 {"coding", one.layout.text()}});
+  const auto for_each_class = [&](std::string name, std::string help, auto value) {
+    page.family(MetricType::Gauge, std::move(name), std::move(help));
+    for (const auto& one : classes) page.row(static_cast<double>(std::invoke(value, one)), {{"class", one.name}});
+  };
+  for_each_class("chordfs_ring_class_size_bytes", "Bytes of files that the class's disks hold, as df shows it.",
+                 [](const ClassHealth& one) { return one.space.bytes_total; });
+  for_each_class("chordfs_ring_class_free_bytes", "Bytes of files that still fit, as df shows it.",
+                 [](const ClassHealth& one) { return one.space.bytes_free; });
+  for_each_class("chordfs_ring_class_stored_bytes", "Bytes of the class's replicas and fragments.",
+                 &ClassHealth::stored_bytes);
+  for_each_class("chordfs_ring_class_misplaced_bytes", "Bytes of the class that lie on disks with another tag.",
+                 &ClassHealth::misplaced_bytes);
+  for_each_class("chordfs_ring_class_arcs_degraded", "Arcs in which the class is not fully replicated.",
+                 &ClassHealth::arcs_degraded);
+  for_each_class("chordfs_ring_class_data_survives", "How many nodes may be lost now while the class's data survives.",
+                 &ClassHealth::data_survives);
 }
 
 void add_damage(Page& page, const wire::MetadataDamage& damage) {
@@ -195,6 +220,7 @@ std::string metrics_of(const Health& health) {
                  {"endpoint", one.node},
                  {"peer", one.mounts.empty() ? one.peer : "mounts"},
                  {"path", one.disk}});
+  if (!health.classes.empty()) add_classes(page, health.classes);
   return page.text();
 }
 

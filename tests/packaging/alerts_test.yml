@@ -14,6 +14,19 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{alertname="ChordfsRingDown",job="storage"}', value: 1}]
 
+  - name: one storage class fills up
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_ring_class_size_bytes{job="storage",instance="a",class="fast"}', values: 1000x25}
+      - {series: 'chordfs_ring_class_free_bytes{job="storage",instance="a",class="fast"}', values: 500x5 50x20}
+      - {series: 'chordfs_ring_class_size_bytes{job="storage",instance="a",class="cold"}', values: 1000x25}
+      - {series: 'chordfs_ring_class_free_bytes{job="storage",instance="a",class="cold"}', values: 500x25}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 4m, exp_samples: []}
+      - expr: count by (alertname, class) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ChordfsClassNearlyFull",class="fast"}', value: 1}]
+
   - name: one copy is left
     interval: 1m
     input_series:

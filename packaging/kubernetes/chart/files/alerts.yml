@@ -169,6 +169,17 @@ groups:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B free"
           description: Delete files, add a node, or give this one a larger disk. Writers get "no space left" once it is full.
 
+      - alert: ChordfsClassNearlyFull
+        expr: >
+          max by (job, class) (chordfs_ring_class_free_bytes{class!="default"})
+          < 0.1 * max by (job, class) (chordfs_ring_class_size_bytes)
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The storage class {{ $labels.class }} has {{ $value | humanize1024 }}B free"
+          description: Delete files, move some to another class, or add disks with its tag. A full class never spills.
+
       # The series moves to another node with the leader of the mount's session, so the maximum is taken first.
       - alert: ChordfsChangesLost
         expr: increase(max by (job, mount) (chordfs_mount_losses_total)[1h:30s]) > 0
