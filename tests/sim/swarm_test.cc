@@ -17,6 +17,12 @@ TEST_P(SwarmMirrors, EqualTheirSources) {
 }
 INSTANTIATE_TEST_SUITE_P(Sim, SwarmMirrors, each_of({.quick = 10, .deep = 60}), seed_name);
 
+class SwarmClasses : public ScenarioTest {};
+TEST_P(SwarmClasses, KeepEveryRule) {
+  run("classes", {.seed = GetParam(), .nodes = {}});
+}
+INSTANTIATE_TEST_SUITE_P(Sim, SwarmClasses, each_of({.quick = 15, .deep = 150}), seed_name);
+
 class Failover : public ScenarioTest {};
 TEST_P(Failover, KeepsEveryRule) {
   run("failover", {.seed = GetParam(), .nodes = {}});

@@ -13,5 +13,6 @@ chordfs_library(chordfs_swarm_mirrors
   DEPENDS chordfs_load chordfs_mirror chordfs_swarm_load)
 
 chordfs_library(chordfs_swarm
-  SOURCES administrator.cc chores/intrusion.cc chores/technician.cc faults.cc presets.cc reports.cc swarm.cc tolerated_faults.cc
-  DEPENDS chordfs_fsck chordfs_load chordfs_overview chordfs_swarm_mirrors)
+  SOURCES administrator.cc chores/classes.cc chores/intrusion.cc chores/technician.cc faults.cc presets.cc reports.cc
+    swarm.cc tolerated_faults.cc
+  DEPENDS chordfs_fsck chordfs_load chordfs_overview chordfs_swarm_mirrors chordfs_tree_tools)

@@ -77,11 +77,16 @@ Administrator::Administrator(Run& run, Clients& clients, BlockOracle& blocks)
 
 Mount& Administrator::fresh_mount() {
   if (!mounts_.empty()) mounts_.back().power_off();
-  return mounts_.emplace_back(ring_, MountOptions{.name = "administrator",
-                                                  .timeout = run_.config.faults == FaultMode::slow_uplink ||
-                                                                     run_.config.faults == FaultMode::partial
-                                                                 ? kNoTimeout
-                                                                 : 0s});
+  return mounts_.emplace_back(ring_, MountOptions{.name = "administrator", .timeout = timeout()});
+}
+
+Duration Administrator::timeout() const {
+  return run_.config.faults == FaultMode::slow_uplink || run_.config.faults == FaultMode::partial ? kNoTimeout : 0s;
+}
+
+void Administrator::expect_class(Layout layout, std::size_t replicas) {
+  if (layout.is_coded()) widest_code_ = std::max(widest_code_, layout.width());
+  most_class_replicas_ = std::max(most_class_replicas_, replicas);
 }
 
 void Administrator::power_off() {
@@ -223,7 +228,8 @@ void Administrator::join() {
 }
 
 bool Administrator::has_node_to_spare() {
-  return !ring_.comes_or_goes() && ring_.members().size() > std::max<std::size_t>(replicas_, widest_code_);
+  return !ring_.comes_or_goes() &&
+         ring_.members().size() > std::max({static_cast<std::size_t>(replicas_), widest_code_, most_class_replicas_});
 }
 
 void Administrator::leave() {
@@ -296,7 +302,9 @@ awaitable<Result<void>> Administrator::drain_disk() {
     Request request;
     request.header.mutable_disk()->set_kind(wire::DiskRequest::DRAIN);
     request.header.mutable_disk()->set_path(further_disk(1));
-    CO_TRY_VOID(answered(co_await client.call(ring_.host(node).endpoint(), std::move(request), kDrainTimeout)));
+    const auto done = answered(co_await client.call(ring_.host(node).endpoint(), std::move(request), kDrainTimeout));
+    if (!done && done.error().context.starts_with("class ")) co_return Result<void>();
+    CO_TRY_VOID(done);
     co_return Result<void>();
   });
 }

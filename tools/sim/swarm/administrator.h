@@ -33,7 +33,11 @@ class Administrator {
   bool has(Feature feature) const;
   std::string activities() { return mounts_.back().activities(); }
   awaitable<Result<void>> with_client(std::function<awaitable<Result<void>>(RingClient&)> work);
+  /// Returns how long a command waits for the ring.
+  Duration timeout() const;
   int replicas() const { return replicas_; }
+  /// A storage class is about to get this code, or so many replicas.
+  void expect_class(Layout layout, std::size_t replicas);
   /// Returns true if the ring can do without one of its nodes, and still keep all that it is asked to.
   bool has_node_to_spare();
 
@@ -80,7 +84,7 @@ class Administrator {
   std::deque<Mount> mounts_;
   std::list<Snapshot> snapshots_;
   int replicas_;
-  std::size_t widest_code_ = 0, snapshots_taken_ = 0;
+  std::size_t widest_code_ = 0, most_class_replicas_ = 0, snapshots_taken_ = 0;
   std::set<RingWorld::Index> drained_;
   /// This host is far from the nodes while it runs verify, so that much changes between two requests.
   std::shared_ptr<const SimHost*> far_ = std::make_shared<const SimHost*>();

@@ -147,6 +147,8 @@ Config::Config(std::uint64_t seed, const Preset& preset, std::optional<std::size
            chore_rng.chance(0.15))
     set_faults(FaultMode::partial);
   preset.adjust(*this);
+  if (has_classes || ((preset.draws_everything || has_mirrors) && Rng::derived(seed, "classes").chance(0.2)))
+    use_classes();
   if (faults != FaultMode::maintenance && (!preset.draws_everything || has_sole_mishap || chore_rng.chance(0.7)))
     chores.clear();
   if (chores.has(Chore::rot_metadata)) ring.compare_every = chore_rng.between(2s, 8s);
@@ -190,6 +192,12 @@ void Config::set_faults(FaultMode mode) {
   if (ring.further_disks == 0) ring.further_disks = chore_rng.below(3);
   chores[Chore::reboot] += 1;
   chores[Chore::rot_metadata] += 1;
+}
+
+void Config::use_classes() {
+  has_classes = true;
+  if (ring.further_disks == 0 && supports(ring.level, feature::kPlacement))
+    ring.further_disks = Rng::derived(ring.seed, "class disks").below(3);
 }
 
 void Config::keep_only(Mishap mishap) {
@@ -283,10 +291,10 @@ std::string Config::text() const {
     if (faults == FaultMode::any && rate > 0) kinds.push_back(name_of(kind));
   return fmt::format(
       "{} nodes in {} zones with {} further disks, {} arcs, {} replicas, code {}, {} durability, level {}; {} mounts, "
-      "files of up to {} bytes; faults: {}{}",
+      "files of up to {} bytes; faults: {}{}{}",
       nodes, ring.zones, ring.further_disks, 1 << ring.arc_bits, ring.replicas, layout.text(),
       ring.relaxed ? "relaxed" : "strict", ring.level, mounts, file_bytes_max, fmt::join(kinds, ", "),
-      has_disaster ? "; a majority is lost" : "");
+      has_disaster ? "; a majority is lost" : "", has_classes ? "; storage classes" : "");
 }
 
 /// Each value depends on the seed and the name alone, so a new threshold leaves the others of a seed as they were.

@@ -105,6 +105,8 @@ struct Config {
   void favour_broken_link();
   /// Returns true if Mishap::writes_refused is the only fault.
   bool only_refuses_writes() const;
+  /// Most rings with storage classes get disks of both kinds.
+  void use_classes();
   bool cuts_power() const;
   /// Such a mishap strikes once, for longer than the lock timeout.
   bool is_long(Mishap mishap) const {
@@ -136,7 +138,7 @@ struct Config {
   bool rewrite_truncates = false;
   bool insists_on_wipe = false;        ///< A wipe waits until the arcs can spare the node.
   bool shrinks_after_crashes = false;  ///< The ring goes from five replicas to three when two nodes have been down.
-  bool uses_journal = false, has_mirrors = false, has_intruders = false, has_long_sessions = false;
+  bool uses_journal = false, has_mirrors = false, has_classes = false, has_intruders = false, has_long_sessions = false;
   bool times_healing = false;  ///< No command slows the repair, so I29 and I30 apply.
   Weights<Call> calls;
   Weights<Command> commands;

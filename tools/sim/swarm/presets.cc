@@ -103,6 +103,14 @@ void mirrored(Config& config) {
   config.has_mirrors = true;
 }
 
+void classes(Config& config) {
+  config.ring.level = kLevelCurrent;
+  config.has_classes = true;
+  // Smaller blocks stay with the metadata.
+  config.file_bytes_max = std::max<std::uint64_t>(config.file_bytes_max, 64U << 10);
+  config.calls.favour({Call::rewrite});
+}
+
 /// Faults of nodes and the network strike three mounts that share a few arcs for 30 s, at this share of their rates.
 void long_storm(Config& config, double share) {
   config.set_faults(FaultMode::any);
@@ -196,6 +204,7 @@ constexpr std::array kPresets{
     Preset{"mixed", "the swarm with hard links, trash, snapshots and quotas, amid faults", 3, mixed},
     Preset{"resumed", "the swarm while a mount's worker dies again and again: each call happens once", 0, resumed},
     Preset{"mirror", "the swarm while mirrors follow it, are killed, and fail over and back", 0, mirrored},
+    Preset{"classes", "the swarm while storage classes and tags change, and data moves between them", 3, classes, true},
     Preset{"replicas", "the swarm amid all faults of nodes and the network; then the ring must heal in time", 3,
            replicas},
     Preset{"owners", "the swarm in delegated directories, while only nodes and the network fail", 3, owners},

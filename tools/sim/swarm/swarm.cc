@@ -8,6 +8,7 @@
 #include "proto/overview/health.h"
 #include "tools/sim/load/books.h"
 #include "tools/sim/swarm/audit.h"
+#include "tools/sim/swarm/chores/classes.h"
 #include "tools/sim/swarm/chores/intrusion.h"
 #include "tools/sim/swarm/chores/technician.h"
 #include "tools/sim/swarm/faults.h"
@@ -38,6 +39,7 @@ class Swarm {
     technician_.stop();
     administrator_.power_off();
     mirrors_.power_off();
+    classes_.power_off();
     ring_.world().run_until([this] { return is_idle() && steps_ == 0; }, kStepWithin);
   }
 
@@ -67,7 +69,8 @@ class Swarm {
  private:
   bool holds() const { return ring_.violations().empty(); }
   bool is_idle() const {
-    return clients_.is_idle() && administrator_.is_idle() && technician_.is_idle() && mirrors_.is_idle();
+    return clients_.is_idle() && administrator_.is_idle() && technician_.is_idle() && mirrors_.is_idle() &&
+           classes_.is_idle();
   }
   void run_for(Duration duration) {
     ring_.world().run_until([this] { return !holds(); }, duration);
@@ -108,11 +111,13 @@ class Swarm {
     clients_.start();
     administrator_.start();
     mirrors_.start();
+    classes_.start();
   }
   void stop_work() {
     clients_.stop();
     administrator_.stop();
     mirrors_.stop();
+    classes_.stop();
     if (!ring_.world().run_until([this] { return !holds() || is_idle(); }, kStepWithin))
       ring_.violation("W4: a call or a command hangs" + clients_.activities() + administrator_.activities());
   }
@@ -120,7 +125,10 @@ class Swarm {
     require("resuming the rebalancing", administrator_.resume_rebalancing());
     wait_until("W10: a disk stays failed", [this] { return technician_.disk_not_recovered(); });
     wait_until("W10", [this] { return administrator_.is_upgrading() ? "the upgrade does not end" : ""; });
-    wait_until("W10: the ring does not come to rest", [this] { return ring_.unsettled(); });
+    wait_until("W10: the ring does not come to rest", [this] {
+      if (config_.has_classes) std::ignore = attempt(classes_.widen_short_classes());
+      return ring_.unsettled();
+    });
   }
 
   // ---- The phases ----
@@ -131,6 +139,7 @@ class Swarm {
     wait_until("the ring does not form", [this] { return ring_.unsettled(); });
     require("preparing", administrator_.prepare());
     if (config_.has_mirrors) require("adding mirrors", mirrors_.prepare());
+    if (config_.has_classes) require("creating a class", classes_.prepare());
   }
 
   void work_in_calm() {
@@ -262,6 +271,10 @@ class Swarm {
     if (is_whole_) come_to_rest();
     if (!is_readable_) return;
     if (config_.has_mirrors) require("the last round of the mirrors", mirrors_.finish());
+    if (config_.has_classes && is_whole_) {
+      wait_until("W18: apply does not finish", [this] { return text_of(attempt(classes_.finish())); });
+      come_to_rest();
+    }
     require("reading everything", audit(model_, administrator_.fresh_mount(), run_.top));
     require("reading the snapshots", administrator_.audit_snapshots());
     // The first run may find replicas with a flipped bit, which the nodes then replace.
@@ -342,6 +355,7 @@ class Swarm {
   ToleratedFaults tolerated_{run_, clients_};
   Technician technician_{run_, administrator_, blocks_};
   Mirrors mirrors_{run_};
+  Classes classes_{run_, administrator_, blocks_};
   Intrusion intrusion_{ring_, administrator_};
   std::size_t steps_ = 0;
   bool is_whole_ = true, is_readable_ = true;
