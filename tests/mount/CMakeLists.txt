@@ -5,7 +5,7 @@
 set(long machines upgrade posix_basics ring_gone recover still_referred service split postgres snapshots_postgres snapshots
   status full_ring sqlite coherence kill_one quotas hostile garbage every_step churn locks lost_node redundancy guards power_loss
   damaged_metadata upgrade_0e667dd upgrade_52decf3 upgrade_1938fd8 disks weights coding_convert coding_disks coding_small torture
-  maintenance reboots sick_disks mirror_rounds mirror_drill mirror_life damage old_kernel_torture)
+  maintenance reboots sick_disks mirror_rounds mirror_drill mirror_life damage old_kernel_torture classes classes_apply classes_page)
 set(short addresses append append_whole bad_input basic beginnings bench big_file busy cli cloned_node killed_calls completion copies counts
   errors fio full_disk git hard keeper keys kill_all make many_entries many_pieces many_tables memory new_addresses old_kernel
   one_full options overlay paused private privileges random_writes relaxed relay restart rsync session soak trash
@@ -14,7 +14,7 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
   local_reads system_calls docker mirror interfaces flushes write_verifier leave_keeps_voters foreign_blocks garbage_mounted
   forget_disk last_replica verify verify_lost verify_old recover_behind no_space returning adopt repair_limits sharing
   mirror_refusals drain_damaged narrow_uplink worker trace stalled_calls page_cache disk_cache device_flushes
-  container_root)
+  container_root classes_full)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.
@@ -23,7 +23,7 @@ set(sized device_flushes backups append append_whole beginnings big_file busy ch
   overlay posix_basics postgres power_loss quotas random_writes recover relaxed restart ring_gone snapshots snapshots_postgres
   soak split sqlite trash trash_room tree_copy two_mounts upgrade vim redundancy upgrade_0e667dd weights overwritten lock_files
   system_calls coding_convert coding_disks upgrade_52decf3 upgrade_1938fd8 torture reboots mirror_rounds mirror_drill damage
-  drain_damaged old_kernel_torture)
+  drain_damaged old_kernel_torture classes_apply)
 # The quick tier leaves out these sized tests, which take the most CPU time. The deep tier runs them at full size.
 set(deep busy churn coding_convert coding_disks every_step full_ring hostile lost_node many_entries many_tables memory
   old_kernel overwritten postgres power_loss redundancy snapshots_postgres soak split sqlite upgrade upgrade_0e667dd weights

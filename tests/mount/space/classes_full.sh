@@ -1,0 +1,71 @@
+#!/usr/bin/env bash
+# A full class holds what df has promised, and gives ENOSPC. Writers and the trash on other disks do not notice.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+# shellcheck source=tests/mount/lib/coding_lib.sh
+. "$here/lib/coding_lib.sh"
+# shellcheck source=tests/mount/lib/classes_lib.sh
+. "$here/lib/classes_lib.sh"
+
+two_disks 256 1024 a b c
+start_hosts a b c
+tag_disks a b c
+chordfs class create fast --disks ssd
+chordfs class create slow --disks hdd
+mount_ring m a b c
+m=$(at m)
+mkdir "$m"/{db,archive}
+chordfs class set /db fast
+chordfs class set /archive slow
+head -c 8M /dev/urandom >"$work/contents"
+store() { dd if="$work/contents" of="$m/$1" bs=1M conv=fsync status=none; }
+for file in db/removed archive/removed; do
+  store $file
+  rm "$m/$file"
+done
+has_df() { [ "$(df --output=size -B1M "$m/db" | tail -n 1)" -le 256 ]; }
+wait_until "df shows the class" 60 has_df
+promised=$(df --output=avail -B1M "$m/db" | tail -n 1)
+
+step "the class fills up beside a writer of another"
+mkdir "$m/archive/work"
+ln -s "$m/archive/work" "$work/mnt/slow"
+start_probe beside slow 60
+fails_saying 'No space' fallocate -l 400M "$m/db/reserved"
+fallocate -l 400M "$m/archive/reserved"
+rm "$m/archive/reserved"
+may_lose m '/db/*' 'inode *'
+count=0
+while store "db/$count" 2>"$work/log/full"; do count=$((count + 1)); done
+grep -q 'No space' "$work/log/full" || fail "$(cat "$work/log/full")"
+step "df has promised $promised MiB, and $((count * 8)) MiB fit"
+[ $((count * 8 * 10)) -ge $((promised * 9)) ] || fail "less than 90 % fit"
+lies_only_on 1 ssd || fail "the class has spilled"
+store archive/later
+stop_probe beside
+is_called_full() {
+  dd if="$work/contents" of="$m/db/rest$((count++))" bs=1M count=1 conv=fsync status=none 2>/dev/null || true
+  status_text | contains 'class fast is full'
+}
+wait_until "status names the class" 60 is_called_full
+
+step "only the trash of the full disks has given way"
+fails_saying 'in the trash' chordfs restore /db/removed
+chordfs restore /archive/removed
+cmp "$m/archive/removed" "$work/contents"
+
+step "files that do not fit stay where they are, and can be written"
+mkdir "$m/archive/large"
+for file in 1 2 3 4; do store archive/large/$file; done
+fails_saying 'class fast is full' chordfs class set /archive/large fast
+for file in 1 2 3 4; do cmp "$m/archive/large/$file" "$work/contents"; done
+chordfs class unset /archive/large
+store archive/large/1
+
+step "moving files away makes space"
+chordfs class set /db slow
+mkdir "$m/again"
+chordfs class set /again fast
+wait_until "the class takes files again" 120 store again/file
+cmp "$m/db/0" "$work/contents"
+finish
