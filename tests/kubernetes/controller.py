@@ -118,6 +118,18 @@ def a_volume_has_its_size_and_owner_and_grows():
     assert (TOP / "rescued/file").read_bytes() == b"x" * 3 * MIB
 
 
+def a_volume_and_its_copy_have_their_own_classes():
+    chordfs("class", "create", "fast", "--replicas", "1", "--force")
+    with refused("INVALID_ARGUMENT", "the ring has: default, fast"):
+        create("bad", parameters={"class": "quick"})
+    plain = create("plain")
+    (VOLUMES / "plain/file").write_bytes(b"x" * MIB)
+    fast = clone("fast", plain, parameters={"class": "fast"})
+    for name, expected in (("plain", "default"), ("fast", "fast")):
+        assert json.loads(chordfs("class", "get", f"/k8s/{name}/file", "--json"))["bytes"] == {expected: MIB}
+    delete_all(plain, fast)
+
+
 def bad_input_changes_nothing():
     for words, request in (("sise", {"parameters": {"sise": "1"}}), ("octal", {"parameters": {"mode": "999"}}),
                            ("block", {"volume_capabilities": [{"block": {}}]}), ("capabilities", {"volume_capabilities": []}),
@@ -268,6 +280,7 @@ def an_outage_is_named():
 
 run_steps(a_missing_key_or_directory_is_named, a_volume_has_its_size_and_owner_and_grows, bad_input_changes_nothing,
           a_snapshot_outlives_its_volume, an_interrupted_copy_resumes, a_rescued_volume_is_purged_no_further,
-          a_frozen_controller_is_fenced, calls_are_raced_and_killed, an_outage_is_named)
+          a_frozen_controller_is_fenced, calls_are_raced_and_killed, a_volume_and_its_copy_have_their_own_classes,
+          an_outage_is_named)
 first.stop()
 second.stop()
