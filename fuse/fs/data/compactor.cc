@@ -280,14 +280,14 @@ awaitable<Result<bool>> Compactor::rewrite(Ino ino, ClassNumber storage_class, E
   // The rest of a block may have died meanwhile. The other blocks of the batch wait for the next look.
   REACHED_IF(copy.code() == Errc::no_block, "compaction finds its source deleted");
   if (!copy) co_return copy.code() == Errc::no_block ? Result<bool>(false) : copy.error();
-  co_return co_await replace(ino, extents, *copy);
+  co_return co_await replace(ino, extents, *copy, Writers::spared);
 }
 
-awaitable<Result<bool>> Compactor::replace(Ino ino, const Extents& extents, const wire::Extent& copy) {
+awaitable<Result<bool>> Compactor::replace(Ino ino, const Extents& extents, const wire::Extent& copy, Writers writers) {
   auto outcome = Outcome::file_changed;
   for (int attempt = 0; outcome == Outcome::file_changed && attempt < kCommitAttemptsMax; ++attempt) {
     REACHED_IF(attempt > 0, "compaction commits again");
-    CO_TRY(outcome, co_await commit(ino, extents, copy));
+    CO_TRY(outcome, co_await commit(ino, extents, copy, writers));
   }
   REACHED_IF(outcome == Outcome::done, "compaction replaces extents");
   if (outcome == Outcome::done) co_return true;
@@ -297,15 +297,16 @@ awaitable<Result<bool>> Compactor::replace(Ino ino, const Extents& extents, cons
   co_return false;
 }
 
-awaitable<Result<Compactor::Outcome>> Compactor::commit(Ino ino, const Extents& extents, const wire::Extent& copy) {
+awaitable<Result<Compactor::Outcome>> Compactor::commit(Ino ino, const Extents& extents, const wire::Extent& copy,
+                                                        Writers writers) {
   const auto inode = core_.inodes.find(ino);
   const auto turn = inode ? co_await inode->committing.acquire() : Semaphore::Hold();
   MapPages pages(ino, {extents.front().offset(), end_in_file(extents.back())});
   CO_TRY(const auto map, co_await read_page(pages));
   const auto& attr = map.inode().attr();
   const bool is_writer = attr.writer() == core_.client.last_session();
-  // Another mount's writes must not wait for this.
-  if ((attr.writer() != 0 && !is_writer) || (inode && inode->writer.former() != 0)) co_return Outcome::other_writer;
+  const bool gives_way = attr.writer() != 0 && !is_writer && writers == Writers::spared;
+  if (gives_way || (inode && inode->writer.former() != 0)) co_return Outcome::other_writer;
   // A file that was opened meanwhile has commits of its own, among which this one must take its turn.
   if (core_.inodes.find(ino) != inode) co_return Outcome::file_changed;
 
@@ -320,6 +321,7 @@ awaitable<Result<Compactor::Outcome>> Compactor::commit(Ino ino, const Extents& 
         end_in_file(extent) > end_in_file(*copied) ||
         extent.block_offset() - copied->block_offset() != extent.offset() - copied->offset())
       continue;
+    if (writers == Writers::recalled) *commit.add_sources() = extent;
     extent.MergeFrom(copy);
     extent.set_block_crc(copy.block_crc());
     extent.set_block_offset(static_cast<std::uint32_t>(place + extent.offset() - copied->offset()));

@@ -28,6 +28,11 @@ class Compactor {
   explicit Compactor(Core& core);
 
   using Extents = std::vector<wire::Extent>;
+  /// Says what a commit does about other mounts that write the file.
+  enum class Writers : std::uint8_t {
+    spared,    ///< It fails with would_block.
+    recalled,  ///< It takes its turn among them. This needs feature::kStorageClasses.
+  };
 
   /// A change has made about so many bytes of the file dead, and has left it with these attributes.
   void note_dead(const wire::Attr& attr, std::uint64_t bytes);
@@ -47,8 +52,7 @@ class Compactor {
                                                            const wire::Extent& source);
   /// Makes the file name `copy`, which has the bytes of `extents` one after the other, where it still names these. The
   /// caller has held its blocks since before the copy. Returns false if the copy was of no use, and is dropped.
-  /// Errors: would_block if another mount is writing the file.
-  awaitable<Result<bool>> replace(Ino ino, const Extents& extents, const wire::Extent& copy);
+  awaitable<Result<bool>> replace(Ino ino, const Extents& extents, const wire::Extent& copy, Writers writers);
   /// Splits extents into batches that fit into one block and one commit.
   static std::vector<Extents> batches_of(const Extents& extents, std::uint64_t block_bytes);
   /// Copies what the range has in blocks into new ones, in the order of the file. Returns false if the file has changed
@@ -78,7 +82,7 @@ class Compactor {
   enum class Outcome { done, all_dead, file_changed, other_writer };
   /// `copy` describes the new block, which has the bytes of `extents` one after the other. After an error the commit
   /// may have been applied.
-  awaitable<Result<Outcome>> commit(Ino ino, const Extents& extents, const wire::Extent& copy);
+  awaitable<Result<Outcome>> commit(Ino ino, const Extents& extents, const wire::Extent& copy, Writers writers);
 
   Core& core_;
   Lru<Ino, Count> counts_;

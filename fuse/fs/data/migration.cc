@@ -14,6 +14,8 @@ namespace {
 
 /// A file is given up after so many passes in a row that have moved nothing.
 constexpr int kIdlePassesMax = 3;
+/// The holders of one identifier may be full while the class has space.
+constexpr int kCopiesTried = 4;
 constexpr Duration kPassPause = 100ms;
 
 /// A node can copy such a block by itself. Shorter ones are packed, so that the copy has fewer and larger blocks.
@@ -99,6 +101,8 @@ awaitable<Result<void>> Migration::move(File& file, ClassNumber to, const Compac
   if (file.hooks.before_copy) CO_TRY_VOID(co_await file.hooks.before_copy(to));
   const auto hold = core_.client.hold_blocks();
   auto copied = co_await copy(file.ino, to, extents);
+  for (int tried = 1; copied.code() == Errc::disk_full && tried < kCopiesTried; ++tried)
+    copied = co_await copy(file.ino, to, extents);
   for (const auto since = core_.runtime().now();
        copied.code() == Errc::disk_full && co_await core_.trash.wait(to, since);)
     copied = co_await copy(file.ino, to, extents);
@@ -114,7 +118,7 @@ awaitable<Result<void>> Migration::move(File& file, ClassNumber to, const Compac
   }
   CO_TRY_VOID(copied);
   const auto turn = co_await file.committing.acquire();
-  CO_TRY(const bool is_replaced, co_await compactor_.replace(file.ino, extents, *copied));
+  CO_TRY(const bool is_replaced, co_await compactor_.replace(file.ino, extents, *copied, Compactor::Writers::recalled));
   if (!is_replaced) co_return Result<void>();
   REACHED("block moves to another class");
   file.moved += bytes_in(extents);

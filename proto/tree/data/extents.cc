@@ -70,6 +70,19 @@ void scan_extents(const Records& records, std::uint64_t ino, std::uint64_t from,
                });
 }
 
+bool has_extent(const Records& records, std::uint64_t ino, const wire::Extent& wanted) {
+  auto reached = wanted.offset();
+  for (const auto& range : Cuts::of(records, ino).without({wanted.offset(), end_of(wanted)}))
+    scan_extents(records, ino, range.from, range.to, [&](const wire::Extent& found) {
+      const auto part = clipped(found, range.from, range.to);
+      const bool continues = part.offset() == reached && part.block() == wanted.block() &&
+                             part.block_offset() == wanted.block_offset() + (reached - wanted.offset());
+      if (continues) reached = end_of(part);
+      return continues;
+    });
+  return reached == end_of(wanted);
+}
+
 bool add_data(const Records& records, std::uint64_t ino, wire::Extent& extent) {
   if (!extent.block().empty() || !extent.data().empty()) return true;
   auto data = records.get(loose_key(ino, end_of(extent)));

@@ -23,6 +23,9 @@ namespace chordfs::tree {
 void scan_extents(const Records& records, std::uint64_t ino, std::uint64_t from, std::uint64_t to,
                   const std::function<bool(const wire::Extent&)>& visit);
 
+/// Returns true if these bytes of the file are still these bytes of this block.
+bool has_extent(const Records& records, std::uint64_t ino, const wire::Extent& wanted);
+
 /// A loose extent gets its bytes; false: they are not there.
 bool add_data(const Records& records, std::uint64_t ino, wire::Extent& extent);
 /// The same of loose extents alone, with their bytes.

@@ -389,6 +389,23 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   return {};
 }
 
+Outcome StepRunner::move_extents(wire::Step step) {
+  auto& commit = *step.mutable_commit();
+  TRY_VOID(check_file(commit.ino()));
+  for (const auto& source : commit.sources()) {
+    TRY_VOID(check_extent(source));
+    if (!has_extent(state_.records(), commit.ino(), source))
+      return refusal(Errc::stale, "the file changed while its data was being moved");
+  }
+  const auto& attr = state_.bare_inode(commit.ino())->attr();
+  REACHED_IF(commit.copied_at() != attr.version(), "extents move although the file has changed");
+  commit.clear_sources();
+  commit.set_copied_at(attr.version());
+  commit.set_mtime(attr.mtime());
+  commit.set_ctime(attr.ctime());
+  return run(step);
+}
+
 Outcome StepRunner::allocate(const wire::Allocate& step) {
   TRY_VOID(check_file(step.ino()));
   if (step.length() == 0 && step.hole() && supports(state_.level(), feature::kBatchedCleanup)) return clean(step.ino());

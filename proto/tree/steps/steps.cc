@@ -70,6 +70,7 @@ Outcome StepRunner::replay(const wire::Step& step) {
 }
 
 Outcome StepRunner::run(const wire::Step& step) {
+  if (step.commit().sources_size() > 0 && supports(state_.level(), feature::kStorageClasses)) return move_extents(step);
   const bool is_counted = (step.has_commit() || step.has_set_attr() || step.has_allocate() || step.has_set_xattr()) &&
                           supports(state_.level(), feature::kChangeCounters);
   auto* inode = is_counted ? state_.bare_inode(changed_inode(step)) : nullptr;

@@ -93,6 +93,8 @@ class StepRunner {
 
   Outcome set_attr(const wire::SetAttr& step);
   Outcome commit(const wire::Commit& step);
+  /// Runs a commit that has `sources` as a compaction of the present version.
+  Outcome move_extents(wire::Step step);
   Outcome allocate(const wire::Allocate& step);
   Outcome clean(std::uint64_t ino);
   Outcome set_lock(const wire::SetLock& step);

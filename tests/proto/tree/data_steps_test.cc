@@ -1,7 +1,9 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "proto/base/at_end.h"
 #include "proto/tree/data/appends.h"
+#include "proto/tree/data/cuts.h"
 #include "proto/wire/posix/acl.h"
 #include "proto/wire/posix/xattrs.h"
 #include "tests/proto/tree/world.h"
@@ -110,6 +112,33 @@ TEST_F(DataSteps, WhatIsCopiedMustBeWhatIsThere) {
   // Copies stay where they were; what is appended moved to the end.
   EXPECT_EQ(map(0, 3), "[0,3)=1+0 ");
   EXPECT_EQ(loose_map(), "[8,11)=new ");
+}
+
+TEST_F(DataSteps, AMoveNeedsOnlyItsSourcesAndKeepsTheTimes) {
+  const AtEnd restore([usual = std::exchange(tree::kExtentsPerPortion, 1)] { tree::kExtentsPerPortion = usual; });
+  const auto written = write_extents(10, {extent(0, 10, 1), extent(10, 10, 2), extent(20, 10, 3), extent(30, 10, 4)});
+  ASSERT_EQ(world.refused({written}), Errc::ok);
+  const auto move = [&](int index, std::uint32_t source_offset = 0) {
+    const auto& source = written.commit().extents(index);
+    auto step = write_extents(10, {extent(source.offset(), 10, 10 + index)});
+    auto& commit = *step.mutable_commit();
+    commit.clear_size_at_least();
+    commit.set_copies(1);
+    commit.set_mtime(1);
+    *commit.add_sources() = source;
+    commit.mutable_sources(0)->set_block_offset(source_offset);
+    return world.refused({step});
+  };
+  ASSERT_EQ(world.refused({write_extents(10, {loose(19, "x")})}), Errc::ok);
+  // The record of the last extent outlasts the hole.
+  ASSERT_EQ(world.refused({make_hole(10, 20, 40)}), Errc::ok);
+  const auto before = world.attr(10);
+  for (const int index : {3, 2, 1}) EXPECT_EQ(move(index), Errc::stale) << index;
+  EXPECT_NE(move(0, 1), Errc::ok);
+  EXPECT_EQ(move(0), Errc::ok);
+  EXPECT_EQ(map(0, 10), "[0,10)=10+0 ");
+  EXPECT_EQ(world.attr(10).mtime(), before.mtime());
+  EXPECT_EQ(world.attr(10).ctime(), before.ctime());
 }
 
 TEST_F(DataSteps, ARepeatedAppendHappensOnce) {

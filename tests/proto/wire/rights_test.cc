@@ -78,6 +78,7 @@ const std::map<std::string, Role> kTable = {
     {"transaction/hold_entry", Role::node},
     {"transaction/name_inode", Role::node},
     {"transaction/forget_removal", Role::rw},
+    {"transaction/set_class", Role::admin},
     {"transaction/set_quota", Role::admin},
     {"transaction/set_ceiling", Role::rw},
     {"transaction/mark_directory", Role::node},
