@@ -137,7 +137,7 @@ bool WriteBehind::try_write(const OpenFile& file, std::uint64_t offset, const By
   const bool is_plain = !core_.outcomes.has(call) && !(inode.attr.flags() & kFlagImmutable) &&
                         inode.failures.since(file.reported) == nullptr && !bytes.empty() &&
                         bytes.size() <= kWriteBlockBytes && check_end(offset, bytes);
-  if (!is_plain || !may_keep(inode, Source::call) || full(inode) || !waiting_pages_.empty() ||
+  if (!is_plain || !may_keep(inode, Source::call) || full(inode) || !queue_of(inode).waiting_pages.empty() ||
       inode.appending.is_on() != appends)
     return false;
   if (!appends)
@@ -272,18 +272,19 @@ bool WriteBehind::needs_commit(const InodeState& inode, Time now) const {
 }
 
 awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode, Source source) {
-  if (!full(inode) && waiting_pages_.empty()) co_return Result<void>();
+  auto& pages = queue_of(inode).waiting_pages;
+  if (!full(inode) && pages.empty()) co_return Result<void>();
   auto least = core_.dirty.bytes();
   auto since = core_.runtime().now();
-  const auto page = source == Source::mapping ? waiting_pages_.emplace(since, inode.ino) : waiting_pages_.end();
+  const auto page = source == Source::mapping ? pages.emplace(since, inode.ino) : pages.end();
   const AtEnd dequeue([&] {
-    if (page == waiting_pages_.end()) return;
-    waiting_pages_.erase(page);
+    if (page == pages.end()) return;
+    pages.erase(page);
     core_.dirty.changed().notify_all();
   });
   // Other hosts' locks wait for mapped pages, so a later write must not take the room that these wait for.
   const auto is_behind_page = [&, came = since] {
-    return source != Source::mapping && !waiting_pages_.empty() && waiting_pages_.begin()->first <= came &&
+    return source != Source::mapping && !pages.empty() && pages.begin()->first <= came &&
            !inode.appending.expects_rest(core_.runtime().now());
   };
   while (full(inode) || is_behind_page()) {
@@ -315,7 +316,8 @@ awaitable<Result<void>> WriteBehind::wait_for_room(const InodeState& inode, Sour
 bool WriteBehind::makes_progress(const InodeState& inode, Time now) const {
   const auto progress_at = progress_for(inode);
   return inode.progress.is_advancing(progress_at, now) || inode.appending.expects_rest(now) ||
-         (now < progress_at + kUploadStallMax && std::ranges::count(std::views::values(waiting_pages_), inode.ino) > 0);
+         (now < progress_at + kUploadStallMax &&
+          std::ranges::count(std::views::values(queue_of(inode).waiting_pages), inode.ino) > 0);
 }
 
 memo::Head WriteBehind::head_of(const InodeState& inode, std::int64_t at) const {

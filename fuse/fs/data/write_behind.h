@@ -110,6 +110,7 @@ class WriteBehind {
     std::size_t places_wanted = 0;   ///< They take so many places together.
     Time progress_at = Time::min();  ///< A block was stored or moving then, or the trash was making room for one.
     bool disks_full = false;         ///< The last block was refused for that.
+    std::multimap<Time, Ino> waiting_pages;  ///< Writes from mappings that wait for room, by their arrival.
   };
   UploadQueue& queue_of(ClassNumber number) const;
   UploadQueue& queue_of(const InodeState& inode) const { return queue_of(class_of(inode.attr)); }
@@ -208,8 +209,7 @@ class WriteBehind {
   std::function<void(std::shared_ptr<InodeState>)> on_contended_;
   mutable std::map<ClassNumber, UploadQueue> queues_;  ///< Each is made at its first use.
   PutPlug plug_;
-  Ino last_pending_ = 0;                    ///< This file was the last whose close did not wait for its blocks.
-  std::multimap<Time, Ino> waiting_pages_;  ///< Writes from mappings that wait for room, by their arrival.
+  Ino last_pending_ = 0;  ///< This file was the last whose close did not wait for its blocks.
   std::uint64_t slow_upload_waits_ = 0;
   Time slow_since_ = Time::max();  ///< Uploads have been slow since then, and no block was stored.
   Time moving_at_ = Time::min(), pending_moved_at_ = Time::min();
