@@ -47,9 +47,20 @@ awaitable<Result<void>> Decommission::check() {
   ++checks_;
   const AtEnd decided([this] { --checks_; });
   CO_TRY(const auto statuses, co_await parts_.client.walk_with_placement());
-  const auto after = ClusterMap::of(statuses);
-  auto before = after;
-  if (auto* self = before.find(self_.node())) self->state = ClusterNode::State::in;
+  auto before = ClusterMap::of(statuses);
+  if (before.find(self_.node()) == nullptr) before.nodes.push_back({.identity = self_.node()});
+  // Whatever has happened to its disks, other nodes must take what this one holds.
+  auto& self = *before.find(self_.node());
+  self.state = ClusterNode::State::in;
+  self.answers = true;
+  for (const auto& tag : parts_.blocks.tags_in_use()) {
+    auto found = std::ranges::find(self.tags, tag, &wire::TagSpace::tag);
+    auto& space = found == self.tags.end() ? *self.tags.Add() : *found;
+    space.set_tag(tag);
+    space.set_weight(std::max<std::uint64_t>(space.weight(), 1));
+  }
+  auto after = before;
+  after.find(self_.node())->state = ClusterNode::State::leaving;
   // Until the ring is upgraded, nodes may not know their weights.
   co_return check_shrinking(before, after,
                             parts_.blocks.is_upgraded() ? StoredBytes::of(after, statuses) : StoredBytes());

@@ -353,7 +353,8 @@ void Node::make_layers() {
           .trim_every = config_.sweep_every,
           .trash = {.keep = config_.keep_deleted,
                     .tell = std::bind_front(&LocalTransport::tell_shortages, &transport_),
-                    .is_ring_nearly_full = std::bind_front(&BlockService::is_ring_nearly_full, block_service_.get())},
+                    .is_ring_nearly_full = std::bind_front(&BlockService::is_ring_nearly_full, block_service_.get()),
+                    .is_short_of_space = std::bind_front(&BlockService::is_short_of_space, block_service_.get())},
           .news = {.is_on = [this] { return supports(level_.level(), feature::kLeaderNews); },
                    .post_to_others = std::bind_front(&Node::post_to_others, this),
                    .announce_period = [this] { return announce_period(roster_->known()); }}});

@@ -174,7 +174,7 @@ Result<void> check_shrinking_class(const Outlook& before, const Outlook& after) 
   const bool loses_nodes = after.nodes < before.nodes;
   const auto* const node = after.tag.empty() ? "a node" : "a node with such a disk";
   // --force cannot help here, because no node could take the shards.
-  if (loses_nodes && !after.has_enough_nodes())
+  if (loses_nodes && (!after.has_enough_nodes() || (after.nodes == 0 && !after.tag.empty())))
     return {Errc::invalid,
             fmt::format("{} and only {} would remain: add one first, or change the {}",
                         layout.is_coded()

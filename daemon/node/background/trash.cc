@@ -73,8 +73,13 @@ void Trash::look_at_own_disks(ClassNumber number) {
     if (runtime_.now() >= state.writer_at + kWriterExpectedFor || !options_.is_ring_nearly_full(number)) return;
     if (arcs_.disk_space().room == Room::blocks && runtime_.now() < state.short_at + kShortageEvery) return;
   }
-  options_.tell(number, ++state.shortages);
-  give_way(number);
+  const auto& classes = settings_.known().classes();
+  for (ClassNumber other = 0; other < std::max(count_classes(classes), number + 1); ++other) {
+    const bool is_part = class_tag(classes, number).empty() && !class_tag(classes, other).empty();
+    if (other != number && !(is_part && options_.is_short_of_space(other))) continue;
+    options_.tell(other, ++classes_.at(other).shortages);
+    give_way(other);
+  }
 }
 
 void Trash::heard(const wire::Request& request) {
@@ -96,7 +101,8 @@ void Trash::give_way(ClassNumber to) {
   const auto now = clock_.now();
   for (ClassNumber number = 0; number < kClassesMax; ++number) {
     auto& state = classes_.at(number);
-    if (!covers_disks(settings_.known().classes(), to, number) || runtime_.now() < state.short_at + kTrashEvery / 2)
+    const auto& classes = settings_.known().classes();
+    if (class_tag(classes, to) != class_tag(classes, number) || runtime_.now() < state.short_at + kTrashEvery / 2)
       continue;
     state.short_at = runtime_.now();
     state.given_up_to = now - std::clamp<std::int64_t>(now - state.given_up_to, 0, keep().count()) / 2;

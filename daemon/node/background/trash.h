@@ -6,7 +6,7 @@
 // full. The node that sees this counts up a number that every request between nodes carries: blocks lie all over the
 // ring, so every leader has to hear of it. At each step that they hear of, leaders halve the time that they keep. So
 // the oldest files go first, and not many more than are needed. Each storage class has its own count, which concerns
-// only the classes that lie on its disks.
+// the classes with its tag. A shortage on all disks counts for a tag only if that is short of space too.
 //
 // Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction. Errors stay inside: what failed is
 // tried again in the next round.
@@ -32,7 +32,7 @@ class Trash final : public LeaderJob {
   struct Options {
     Duration keep{};                                       ///< Unless the ring's settings say otherwise.
     std::function<void(ClassNumber, std::uint64_t)> tell;  ///< Passes the count of shortages on to other nodes.
-    std::function<bool(ClassNumber)> is_ring_nearly_full;
+    std::function<bool(ClassNumber)> is_ring_nearly_full, is_short_of_space;
   };
   Trash(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, RingClock& clock, Options options,
         Propose propose);

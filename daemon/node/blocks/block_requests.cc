@@ -45,8 +45,9 @@ void describe(BlockStore::Listed stored, wire::BucketsReply::Block& listed) {
 }  // namespace
 
 Result<void> BlockService::check(TableId id, std::string_view block) const {
-  if (block.size() == kBlockIdBytes && id.is_among(tables_.arcs())) return {};
-  return {Errc::bad_message, "malformed request: the block ID has the wrong size, or the arc does not exist"};
+  if (block.size() == kBlockIdBytes && id.is_among(tables_.arcs()) && class_of_block(block) == id.storage_class())
+    return {};
+  return {Errc::bad_message, "malformed request: the block ID has the wrong size or class, or the arc does not exist"};
 }
 
 /// Inodes may have a class that the roster has lost in `chordfs recover`. The heartbeats then bring it back.
@@ -58,11 +59,15 @@ Error BlockService::await_class(TableId id) {
   return {Errc::busy, fmt::format("arc {} has no block placement table yet", id)};
 }
 
-/// A table may lag behind a change of tags, and a writer must not take that for a full disk.
+/// A table may lag behind a change of tags, and a writer must not take that for a full disk. After a failure the table
+/// stays as it is for long, so the writer had better try other holders.
 Result<void> BlockService::check_disks(const PlacementTable& table) {
   const auto& disks = store_.disks();
   const auto self = peers_.self_in(table);
-  if (table.id.is_default() || (disks.check_known(table.id) && disks.has_disk_for(disks.tag_of(table.id))) ||
+  const auto tag = disks.tag_of(table.id);
+  const auto has_failed = [&](const BlockDisk* disk) { return disk->failure() && disk->tag() == tag; };
+  if (table.id.is_default() ||
+      (disks.check_known(table.id) && (disks.has_disk_for(tag) || std::ranges::any_of(disks.all(), has_failed))) ||
       (self != PlacementTable::kNobody && table.nodes[self].is_ineligible()))
     return {};
   roster_.heard(table.roster);
@@ -383,7 +388,7 @@ awaitable<Result<Reply>> BlockService::scrub(wire::ScrubRequest request) {
   co_return reply;
 }
 
-awaitable<Result<Disks::Veto>> BlockService::veto_for_classes(bool force) {
+awaitable<Result<Disks::Veto>> BlockService::veto_for_classes(wire::DiskRequest::Kind kind, bool force) {
   if (count_classes() == 1 && settings_.known().classes().empty()) co_return Disks::Veto();
   CO_TRY(const auto statuses, co_await client_.walk_with_placement());
   auto before = ClusterMap::of(statuses);
@@ -391,10 +396,16 @@ awaitable<Result<Disks::Veto>> BlockService::veto_for_classes(bool force) {
     co_return Error{Errc::busy, "the ring has not listed this node yet: try again"};
   const auto stored = StoredBytes::of(before, statuses);
   before.find(options_.self.node())->tags = store_.disks().tag_spaces();
-  co_return Disks::Veto([this, before, stored, force] {
+  co_return Disks::Veto([this, before, stored, kind, force]() -> Result<void> {
     auto after = before;
     after.find(options_.self.node())->tags = store_.disks().tag_spaces();
     const auto allowed = check_shrinking(before, after, stored);
+    if (!allowed && kind == wire::DiskRequest::DRAIN && store_.disks().drains_last_of_tag()) {
+      const auto& why = allowed.error().context;
+      return {Errc::invalid, why.substr(0, why.rfind(':')) +
+                                 ", so the disk could not be emptied: add or tag another one "
+                                 "first, or unmount it and run chordfs disk forget"};
+    }
     return force && allowed.code() == Errc::not_permitted ? Result<void>() : allowed;
   });
 }
@@ -406,10 +417,10 @@ awaitable<Result<Reply>> BlockService::change_disk(wire::DiskRequest request) {
   if (request.kind() == wire::DiskRequest::ADD) {
     CO_TRY_VOID(co_await disks.add(request.path()));
   } else if (request.kind() == wire::DiskRequest::DRAIN) {
-    CO_TRY(auto veto, co_await veto_for_classes(request.force()));
+    CO_TRY(auto veto, co_await veto_for_classes(request.kind(), request.force()));
     CO_TRY_VOID(co_await disks.drain(request.path(), std::move(veto)));
   } else if (request.kind() == wire::DiskRequest::TAG) {
-    CO_TRY(auto veto, co_await veto_for_classes(request.force()));
+    CO_TRY(auto veto, co_await veto_for_classes(request.kind(), request.force()));
     CO_TRY_VOID(co_await disks.set_tag(request.path(), request.tag(), std::move(veto)));
   } else if (request.kind() == wire::DiskRequest::FORGET) {
     CO_TRY_VOID(co_await disks.forget(request.path(), request.force()));

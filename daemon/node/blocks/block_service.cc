@@ -190,6 +190,10 @@ bool BlockService::is_ring_nearly_full(ClassNumber number) {
   return !roster_.has_space(number) && !roster_.lacks_capacity();
 }
 
+bool BlockService::is_short_of_space(ClassNumber number) const {
+  return arcs_.disk_space().room > Room::copies || !roster_.has_space(number) || is_nearly_full(number);
+}
+
 void BlockService::count_nodes_on_disk() {
   auto& disk = store_.disks().first();
   const auto others = std::ranges::count_if(roster_.known().nodes(), [&](const auto& node) {
@@ -230,15 +234,27 @@ void BlockService::set_leaving(bool is_leaving) {
   roster_.hurry();
 }
 
+bool BlockService::has_handed_over(ClassNumber number) const {
+  for (ArcNumber arc = 0; arc < tables_.arcs(); ++arc) {
+    const TableId id(arc, number);
+    const auto& table = tables_.known(id);
+    if (!table && !options_.is_upgraded) continue;
+    if (!table || table->listing(peers_.self_in(*table)).any() || !store_.usage(id).is_empty()) return false;
+  }
+  return true;
+}
+
 bool BlockService::has_handed_over() const {
   for (ClassNumber number = 0; number < count_classes(); ++number)
-    for (ArcNumber arc = 0; arc < tables_.arcs(); ++arc) {
-      const TableId id(arc, number);
-      const auto& table = tables_.known(id);
-      if (!table && !options_.is_upgraded) continue;
-      if (!table || table->listing(peers_.self_in(*table)).any() || !store_.usage(id).is_empty()) return false;
-    }
+    if (!has_handed_over(number)) return false;
   return !tables_.has_changes_running();
+}
+
+std::set<std::string> BlockService::tags_in_use() const {
+  std::set<std::string> tags;
+  for (ClassNumber number = 1; number < count_classes(); ++number)
+    if (!has_handed_over(number)) tags.emplace(class_tag(store_.disks().classes(), number));
+  return tags;
 }
 
 awaitable<void> BlockService::say_farewell() {

@@ -69,17 +69,22 @@ class BlockService {
   /// Returns true if the disks of the class are nearly full, here and in much of the ring, although no node or disk is
   /// missing.
   bool is_ring_nearly_full(ClassNumber number);
+  /// Returns true if the disks of the class are nearly full here or in much of the ring, or those of the metadata are.
+  bool is_short_of_space(ClassNumber number) const;
 
   /// While the node leaves, the planners move its buckets to others.
   void set_leaving(bool is_leaving);
   /// Returns true if no table lists this node, and it has no blocks.
   bool has_handed_over() const;
+  /// Returns the tags of the classes that it has not handed over.
+  std::set<std::string> tags_in_use() const;
   /// Takes no more blocks, and waits a few seconds for the roster to drop this node. Call it after has_handed_over().
   awaitable<void> say_farewell();
 
  private:
   ClassNumber count_classes() const { return std::max(store_.count_classes(), classes_needed_); }
   bool is_nearly_full(ClassNumber number) const;
+  bool has_handed_over(ClassNumber number) const;
   TagSpaces describe_tags() const;
   void add_store_status(wire::BlockStatus& status) const;
   void count_nodes_on_disk();
@@ -90,7 +95,7 @@ class BlockService {
   Error await_class(TableId id);
   Result<void> check_disks(const PlacementTable& table);
   /// Returns what refuses a change of this node's disks that leaves a class too few nodes or too little space.
-  awaitable<Result<Disks::Veto>> veto_for_classes(bool force);
+  awaitable<Result<Disks::Veto>> veto_for_classes(wire::DiskRequest::Kind kind, bool force);
   awaitable<Result<Reply>> put_shard(wire::PutBlock put, Bytes contents);
   awaitable<Result<Reply>> put_for_client(wire::PutBlock put, Bytes contents);
   awaitable<Result<Reply>> put_with(TablePtr table, wire::PutBlock put, Bytes contents);

@@ -164,7 +164,11 @@ awaitable<Result<void>> Fetcher::fetch(TablePtr table, const BlockShards& block,
   CO_TRY(const auto shard, co_await patiently([&] { return read_from_any(table, block, what); }));
   const BlockName name{table->id, block.id, what.shard};
   const auto stored = co_await patiently([&] { return deleter_.store_unless_deleted(name, shard, priority_of(what)); });
-  co_return stored.code() == Errc::disk_full ? Error{Errc::disk_full, "its disks are full"} : stored;
+  if (stored.code() != Errc::disk_full) co_return stored;
+  const auto tag = store_.disks().tag_of(table->id);
+  co_return Error{Errc::disk_full, tag.empty() || store_.disks().has_disk_for(tag)
+                                       ? "its disks are full"
+                                       : fmt::format("it has no working {} disk", tag)};
 }
 
 /// A node that has another fragment rebuilds a lost one, so only one fragment enters the node under repair.
@@ -209,7 +213,8 @@ awaitable<Result<void>> Fetcher::send(TablePtr table, ShardPlace place, std::str
   if (reply || reply.code() == Errc::timed_out) timeout_.observe(runtime_.now() - began);
   if (reply.code() == Errc::disk_full)
     co_return Error{Errc::disk_full,
-                    "the disks of " + endpoint_of(table->nodes[place.node].peer()).text() + " are full"};
+                    "the disks of " + endpoint_of(table->nodes[place.node].peer()).text() +
+                        (table->id.is_default() ? " are full" : " for a storage class are full or have failed")};
   co_return reply ? Result<void>() : reply.error();
 }
 

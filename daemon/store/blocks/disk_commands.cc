@@ -196,14 +196,25 @@ awaitable<Result<void>> Disks::set_tag(std::string path, std::string tag, Veto v
   disk->record().mutable_tag()->set_name(tag);
   disk->record().mutable_tag()->set_is_guess(false);
   auto done = veto ? veto() : Result<void>();
+  // A failed disk gets its marker when it is back.
+  const bool has_marker = disk->number() != 0 && !disk->failure();
+  if (done && has_marker) done = co_await disk->write_owner(owner_);
   if (done) done = co_await save();
   if (!done) {
     *disk->record().mutable_tag() = before;
+    if (has_marker) std::ignore = co_await disk->write_owner(owner_);
     co_return done;
   }
   spdlog::info("the disk {} has the tag {} now", printable(path), tag);
-  // A failed disk gets its marker when it is back.
-  co_return disk->number() == 0 || disk->failure() ? done : co_await disk->write_owner(owner_);
+  co_return done;
+}
+
+bool Disks::drains_last_of_tag() const {
+  return std::ranges::any_of(classes_, [this](const wire::StorageClass& one) {
+    return !one.tag().empty() && !has_disk_for(one.tag()) && std::ranges::any_of(all(), [&](const BlockDisk* disk) {
+      return disk->record().use() == wire::DiskRecord::DRAINING && stored_on(*disk, one.tag()) > 0;
+    });
+  });
 }
 
 /// Blocks of a class that has no other disk here move to other nodes.

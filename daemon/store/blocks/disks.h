@@ -41,6 +41,8 @@ class Disks {
   /// This is called while the disks are as they would be after a change, and may refuse it.
   using Veto = std::function<Result<void>()>;
   awaitable<Result<void>> drain(std::string path, Veto veto = {});
+  /// Returns true if a draining disk has blocks of a class that has no other disk here.
+  bool drains_last_of_tag() const;
   awaitable<Result<void>> set_tag(std::string path, std::string tag, Veto veto = {});
 
   /// A disk that can be read and has blocks is given up only with `force`.

@@ -51,7 +51,7 @@ std::optional<TallyKey> DiskBalancer::next_bucket(const Move& move) {
   const auto fits = [&](const Tallies::value_type& one) {
     const auto& [key, tally] = one;
     return key.disk == move.from->number() && !key.damaged && has_files(key, tally) && tally.bytes <= move.bytes_max &&
-           disks.tag_of(key.table) == move.tag && key.table.storage_class() < count_classes(disks.classes());
+           disks.tag_of(key.table) == move.tag && disks.check_known(key.table);
   };
   auto& last = last_[move.tag];
   const auto& tallies = blocks_.tallies();
@@ -68,21 +68,26 @@ std::optional<TallyKey> DiskBalancer::next_bucket(const Move& move) {
 awaitable<Result<bool>> DiskBalancer::move_bucket(Move move, TallyKey bucket) {
   const auto priority = move.from->is_active() ? Priority::move : Priority::repair;
   bool has_moved = false;
+  Result<void> left;
   for (std::string after;;) {
     CO_TRY(const auto page, co_await blocks_.list(bucket.table, Buckets().set(bucket.bucket), after));
     for (const auto& block : page.blocks) {
       // The tag of the class or of the disk may have changed meanwhile.
-      if (blocks_.disks().tag_of(bucket.table) != move.tag || blocks_.disks().free_of(*move.to, move.tag) == 0) break;
+      if (blocks_.disks().tag_of(bucket.table) != move.tag || blocks_.disks().free_of(*move.to, move.tag) == 0)
+        co_return Error{Errc::busy, "the target no longer takes these blocks"};
       if (block.entry.disk != bucket.disk) continue;
       const auto moved = co_await blocks_.relocate(block.name, move.to->number(), priority);
       if (moved.code() == Errc::disk_full || moved.code() == Errc::cancelled) co_return moved.error();
       has_moved = has_moved || moved;
+      // Small blocks stay with the metadata.
+      if (!moved && moved.code() != Errc::invalid) left = moved;
     }
     if (!page.more) break;
     after = position_in_arc(page.blocks.back().name.id);
   }
   CO_TRY_VOID(co_await move.from->space());
   CO_TRY_VOID(co_await move.to->space());
+  CO_TRY_VOID(left);
   co_return has_moved;
 }
 

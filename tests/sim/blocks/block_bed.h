@@ -125,7 +125,7 @@ class BlockBed : public Bed {
   std::string block;  ///< This was stored last.
 
  private:
-  std::uint64_t uploads_ = ~std::uint64_t{0} / 2;  ///< This is above the mount's low-water mark.
+  std::uint64_t uploads_ = kBlockNumberMax / 2;  ///< This is above the mount's low-water mark.
 };
 
 }  // namespace chordfs

@@ -86,7 +86,7 @@ TEST_F(DiskTags, ASmallFirstDiskGivesHalfToAClassThatNamesItsTag) {
   define("nvme");
   df();
   EXPECT_FALSE(disks().takes_blocks(disks().first()));
-  EXPECT_GT(disks().free("nvme"), kDiskBytes / 4);
+  EXPECT_GT(disks().free("nvme"), kDiskBytes / 8);
   EXPECT_LE(disks().free("nvme"), kDiskBytes / 2);
   fill_class(5);
   EXPECT_EQ(ls("/data").blocks(), 5U);

@@ -284,7 +284,7 @@ class CodedReports : public testing::Test {
     nodes_[0].mutable_arcs(0)->mutable_members()->DeleteSubrange(3, 4);
     for (auto& node : nodes_) {
       node.mutable_arcs()->DeleteSubrange(1, 6);
-      node = with_fields("replicas: 3 blocks { roster: 1 arcs { epoch: 1 } }", node);
+      node = with_fields("replicas: 3 blocks { roster: 1 surveys { epoch: 1 } }", node);
       node.mutable_blocks()->set_layout(table_.layout.number());
       table_.nodes.add(node.peer());
     }
