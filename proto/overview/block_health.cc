@@ -13,13 +13,13 @@
 namespace chordfs {
 
 bool BlockHealth::Row::operator<(const Row& other) const {
-  return std::tie(holders, complete, sources, is_reachable) <
-         std::tie(other.holders, other.complete, other.sources, other.is_reachable);
+  return std::tie(holders, complete, sources, is_reachable, ineligible) <
+         std::tie(other.holders, other.complete, other.sources, other.is_reachable, other.ineligible);
 }
 
 BlockHealth::BlockHealth(const PlacementTable& table,
                          const std::map<std::string, const wire::BlockStatus::Survey*>& said)
-    : layout_(table.layout) {
+    : layout_(table.layout), is_default_class_(table.id.is_default()) {
   std::vector<Buckets> lacking(table.nodes.size()), moving(table.nodes.size());
   std::vector<std::string> names;
   std::vector<bool> is_current;
@@ -49,6 +49,7 @@ BlockHealth::BlockHealth(const PlacementTable& table,
         incomplete_.insert(names[holder]);
       else
         row.complete.push_back(holder);
+      if (!lacks && table.nodes[holder].is_ineligible()) row.ineligible.push_back(holder);
       is_being_filled = is_being_filled || (!lacks && moving[holder][bucket]);
     }
     // A holder of fragments may have been a holder of replicas before.
@@ -144,11 +145,18 @@ int BlockHealth::replicas_without(const Row& row, const std::vector<bool>& gone)
                           std::ranges::count_if(row.sources, is_gone));
 }
 
+int BlockHealth::spare_holders(const Row& row, const std::vector<bool>& gone) const {
+  // One of two holders is enough only if it is the arc's only voter, and the holders of a class need not vote at all.
+  const auto quorum = row.holders == 2 && !is_default_class_ ? row.holders : write_quorum(row.holders);
+  const auto useless =
+      std::ranges::count_if(row.ineligible, [&](NodeIndex node) { return !gone[node] && answers_[node]; });
+  return replicas_without(row, gone) - static_cast<int>(useless) - static_cast<int>(quorum);
+}
+
 int BlockHealth::tolerance_without(const std::set<std::string>& nodes) const {
   const auto gone = among(nodes);
   int least = coded_margin(gone);
-  for (const auto& row : rows_)
-    least = std::min(least, replicas_without(row, gone) - static_cast<int>(write_quorum(row.holders)));
+  for (const auto& row : rows_) least = std::min(least, spare_holders(row, gone));
   return least;
 }
 
@@ -158,7 +166,7 @@ bool BlockHealth::needs(const std::set<std::string>& nodes) const {
   return std::ranges::any_of(stripes_, becomes_unreadable) || std::ranges::any_of(rows_, [&](const Row& row) {
            const auto left = replicas_without(row, gone);
            // Where a holder is incomplete, any node may have the only replica of a block.
-           return left < static_cast<int>(write_quorum(row.holders)) &&
+           return spare_holders(row, gone) < 0 &&
                   (left < replicas_without(row, none) || row.complete.size() < row.holders);
          });
 }

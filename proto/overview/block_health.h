@@ -44,6 +44,7 @@ class BlockHealth {
     Nodes complete = {};
     Nodes sources = {};  ///< These former holders stand in for holders that are being filled.
     bool is_reachable = false;
+    Nodes ineligible = {};  ///< These are among `complete`, but take no new blocks.
     bool operator<(const Row& other) const;
   };
 
@@ -62,6 +63,8 @@ class BlockHealth {
   /// Returns whether each node is among `nodes`.
   std::vector<bool> among(const std::set<std::string>& nodes) const;
   int replicas_without(const Row& row, const std::vector<bool>& gone) const;
+  /// Returns how many further holders may be lost while puts find their quorum.
+  int spare_holders(const Row& row, const std::vector<bool>& gone) const;
 
   std::map<std::string, NodeIndex> indices_;
   std::vector<bool> answers_;
@@ -69,7 +72,7 @@ class BlockHealth {
   std::set<Stripe> stripes_;
   Layout layout_;
   std::set<std::string> incomplete_;
-  bool is_moving_ = false, has_lost_blocks_ = false;
+  bool is_default_class_ = true, is_moving_ = false, has_lost_blocks_ = false;
 };
 
 struct Transfers {

@@ -5,15 +5,12 @@
 #include <algorithm>
 
 #include "proto/base/text/printable.h"
+#include "proto/base/text/words.h"
 #include "proto/overview/health.h"
 
 namespace chordfs {
 
 namespace {
-
-std::string counted(std::size_t count, std::string_view noun) {
-  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
-}
 
 void add_arcs(ClassHealth& one, const Health& health, ClassNumber number) {
   auto can_lose = static_cast<int>(health.nodes.size()), survives = can_lose;
@@ -62,7 +59,7 @@ std::vector<ClassHealth> classes_of(const Health& health, const std::vector<wire
 }
 
 std::string ClassHealth::redundancy_text() const {
-  return layout.is_coded() ? "code " + layout.text() : counted(replicas, "replica");
+  return layout.is_coded() ? "code " + layout.text() : count_text(replicas, "replica");
 }
 
 std::vector<std::string> notes_on(const std::vector<ClassHealth>& classes) {
@@ -70,19 +67,20 @@ std::vector<std::string> notes_on(const std::vector<ClassHealth>& classes) {
   for (std::size_t number = 1; number < classes.size(); ++number) {
     const auto &one = classes[number], &ring = classes.front();
     const auto nodes = [](int count) {
-      return count == 0 ? "no node" : counted(static_cast<std::size_t>(count), "node");
+      return count == 0 ? "no node" : count_text(static_cast<std::size_t>(count), "node");
     };
     if (one.has_data && (one.can_lose < ring.can_lose || one.data_survives < ring.data_survives))
-      lines.push_back(fmt::format(
-          "class {} ({}) is the limit: its files stay available through the loss of {}, and survive that of {}",
-          one.name, one.redundancy_text(), nodes(one.can_lose), nodes(one.data_survives)));
+      lines.push_back(
+          fmt::format("class {} ({}) is less safe than the ring: its files stay available through the loss of {}, and "
+                      "survive that of {}",
+                      one.name, one.redundancy_text(), nodes(one.can_lose), nodes(one.data_survives)));
     if (one.lacks_nodes())
       lines.push_back(fmt::format("class {} ({}) has working {} disks on only {} that answer{}: see chordfs disk ls",
-                                  one.name, one.redundancy_text(), one.tag, counted(one.nodes, "node"),
+                                  one.name, one.redundancy_text(), one.tag, count_text(one.nodes, "node"),
                                   one.nodes == 1 ? "s" : ""));
     if (one.full_nodes > ring.full_nodes)
       lines.push_back(fmt::format("class {} is full on {}: delete files, add {} disks, or move files to another class",
-                                  one.name, counted(one.full_nodes, "node"), one.tag));
+                                  one.name, count_text(one.full_nodes, "node"), one.tag));
     if (one.misplaced_bytes > 0)
       lines.push_back(fmt::format("{} MiB of class {} still have to move to {} disks",
                                   ((one.misplaced_bytes - 1) >> 20U) + 1, one.name, one.tag));

@@ -47,6 +47,24 @@ TEST_F(BlockHealthTest, ANodeThatReachesFewOthersCostsOneFragment) {
   EXPECT_EQ(health().margin_without({}), 1);
 }
 
+TEST(BlockHealthOfAClass, CountsOnlyHoldersThatTakeNewBlocks) {
+  const auto tolerance = [](TableId id, std::uint64_t holders, bool has_ineligible) {
+    std::vector<wire::Peer> peers(holders);
+    for (std::uint64_t i = 0; i < holders; ++i) peers[i].set_node(Uuid(i + 1, 1).bytes());
+    auto table = first_table(id, peers);
+    table.nodes.put(0, peers[0], wire::Roster::IN, has_ineligible);
+    wire::BlockStatus::Survey survey;
+    survey.set_epoch(table.epoch);
+    std::map<std::string, const wire::BlockStatus::Survey*> said;
+    for (const auto& peer : peers) said[peer.node()] = &survey;
+    return BlockHealth(table, said).tolerance_without({});
+  };
+  EXPECT_EQ(tolerance({0, 1}, 3, false), 1);
+  EXPECT_EQ(tolerance({0, 1}, 3, true), 0);
+  EXPECT_EQ(tolerance({0, 1}, 2, false), 0);
+  EXPECT_EQ(tolerance(0, 2, false), 1);
+}
+
 TEST_F(BlockHealthTest, AnArcWithALostBlockIsNotWhole) {
   EXPECT_TRUE(health().has_all(3));
   surveys[2].set_has_lost_blocks(true);

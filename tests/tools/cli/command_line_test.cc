@@ -22,7 +22,7 @@ TEST(CommandLine, EverySubcommandHasItsHelp) {
   Program program;
   add_all(program);
   const auto all = program.command_line.subcommands();
-  EXPECT_EQ(all.size(), 45U);
+  EXPECT_EQ(all.size(), 46U);
   for (const auto& name : all) {
     auto help = program.command_line.help_of(name);
     EXPECT_THAT(help, HasSubstr("Exit codes: 0 done; 1 failed")) << name;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "proto/base/text/words.h"
 #include "proto/overview/domains.h"
 #include "proto/rpc/endpoint.h"
 #include "tools/cli/output/text.h"
@@ -21,10 +22,6 @@ std::map<std::string, std::size_t> being_filled(const Health& health) {
     for (const auto& member : arc.members)
       if (member.learner && !member.complete) ++copies[member.node];
   return copies;
-}
-
-std::string count_text(std::size_t count, std::string_view noun) {
-  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
 std::string more_faults_text(std::size_t faults) {
@@ -294,6 +291,8 @@ std::string advice_text(const Health& health, const std::vector<NodeHealth>& nod
   auto text =
       fmt::format("{} cannot stop: {} would be without {}", names, arcs_text(advice.broken), quorum_text(health));
   if (!advice.classes.empty()) text += fmt::format(" in class {}", fmt::join(advice.classes, " and "));
+  if (advice.waited_for.empty() && !advice.classes.empty() && nodes.size() == 1)
+    return text + "; it needs more replicas or more nodes with its disks: see chordfs class ls";
   if (advice.waited_for.empty())
     return text + (nodes.size() > 1
                        ? "; stop them one after the other"
