@@ -32,7 +32,8 @@ struct NewObject {
   wire::FileType type = wire::FILE_REGULAR;
   std::uint32_t mode = 0;  ///< 07777, as it was asked for.
   std::uint64_t rdev = 0;
-  std::string target;  ///< Symbolic links.
+  std::string target;                             ///< Symbolic links.
+  std::optional<ClassNumber> storage_class = {};  ///< Without one it has that of its directory.
 };
 
 struct SetAttributes {

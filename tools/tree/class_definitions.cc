@@ -47,7 +47,6 @@ Result<ClassNumber> edit(StorageClasses& classes, const ClassChange& change, std
   if (change.name) one.set_name(*change.name);
   if (change.disks) one.set_tag(*change.disks == kAllDisks ? "" : *change.disks);
   if (change.replicas) {
-    TRY_VOID(check_replica_count(*change.replicas));
     one.set_replicas(*change.replicas);
     one.clear_layout();
   }

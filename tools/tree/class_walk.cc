@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <ratio>
 #include <utility>
 
 #include "proto/base/at_once.h"
@@ -91,6 +92,7 @@ class ClassWalk {
     std::string path;
     ClassNumber number = kDefaultClass;
     std::set<Ino> with_snapshots;
+    bool is_repeat = false;  ///< This walk may have given its files a class that it no longer has.
   };
 
   awaitable<Result<void>> set_class(const wire::Attr& attr, ClassNumber number) {
@@ -98,24 +100,52 @@ class ClassWalk {
     wire::SetClass change;
     change.set_ino(attr.ino());
     change.set_storage_class(number);
-    co_return co_await files_.set_class(std::move(change));
+    const auto done = co_await files_.set_class(std::move(change));
+    is_refused_ = is_refused_ || done.code() == Errc::not_permitted;
+    co_return done;
   }
 
-  /// The directory gets its class before it is listed, so that no new file is missed.
+  /// A dry run passes the class down, because the top may not have it yet.
+  awaitable<Result<ClassNumber>> present_class(const Directory& dir) {
+    if (!request_.is_dry_run) {
+      CO_TRY(const auto source, co_await class_source_of(files_, dir.ino));
+      co_return source.number;
+    }
+    CO_TRY(const auto attr, co_await files_.get_attributes(dir.ino));
+    co_return attr.is_class_root() && dir.ino != request_.dir ? class_of(attr) : dir.number;
+  }
+
   awaitable<Result<void>> visit(Directory dir) {
     CO_TRY(const auto attr, co_await files_.get_attributes(dir.ino));
-    if (attr.is_class_root() && dir.ino != request_.dir) dir.number = class_of(attr);
     if (attr.has_snapshots()) dir.with_snapshots.insert(dir.ino);
     if (attr.read_only() && request_.scope != Scope::directories) {
       applied_.mirrors.push_back(dir.path);
       co_return Result<void>();
     }
-    if (request_.scope != Scope::ageing) CO_TRY_VOID(co_await set_class(attr, dir.number));
-    const bool has_work = request_.scope == Scope::all ||
-                          (request_.scope == Scope::ageing && listed_class(classes_, dir.number).after_seconds() != 0);
+    CO_TRY(dir.number, co_await present_class(dir));
+    // Another command may give the tree a new class meanwhile, and this one must not have the last word then.
+    for (const auto pending = pending_.size();; pending_.resize(pending)) {
+      CO_TRY(const auto now, co_await visit_entries(dir));
+      if (std::exchange(dir.number, now) == now) co_return Result<void>();
+      dir.is_repeat = true;
+    }
+  }
+
+  /// Stops early if the directory's class changes, and returns that class. The directory gets its class before it is
+  /// listed, so that no new file is missed.
+  awaitable<Result<ClassNumber>> visit_entries(const Directory& dir) {
+    const bool ages_only = request_.scope == Scope::ageing && !dir.is_repeat;
+    if (!ages_only) {
+      CO_TRY(const auto attr, co_await files_.get_attributes(dir.ino));
+      CO_TRY_VOID(co_await set_class(attr, dir.number));
+    }
+    const bool has_work =
+        request_.scope != Scope::directories && (!ages_only || listed_class(classes_, dir.number).after_seconds() != 0);
+    linked_.clear();
     for (std::uint64_t cookie = 0;;) {
       CO_TRY(auto entries, co_await files_.read_directory(dir.ino, cookie, kEntriesPerAsk, has_work));
-      if (entries.empty()) co_return Result<void>();
+      CO_TRY(const auto now, co_await present_class(dir));
+      if (entries.empty() || now != dir.number) co_return now;
       cookie = entries.back().cookie;
       for (const auto& entry : entries)
         if (entry.type == wire::FILE_DIRECTORY)
@@ -127,23 +157,29 @@ class ClassWalk {
     }
   }
 
+  /// A file in its inode stays there whatever its class, so its age does not count.
+  ClassNumber wanted_class(const Directory& dir, const wire::Attr& file) const {
+    if (file.size() <= kInlineBytesMax || file.mtime() >= now_) return dir.number;
+    const auto age = static_cast<std::uint64_t>(now_) - static_cast<std::uint64_t>(file.mtime());
+    return aged_class(classes_, dir.number, age / std::nano::den);
+  }
+
   awaitable<Result<void>> visit_file(const Directory& dir, const DirectoryEntry& entry) {
     const auto attr = entry.attr ? Result<wire::Attr>(*entry.attr) : co_await files_.get_attributes(entry.ino);
     if (!attr) co_return removed_meanwhile(attr.code()) ? Result<void>() : attr.error();
     // A file with several names belongs to the directory in which it counts for quotas.
-    if (attr->nlink() > 1 && attr->parent() != 0 && attr->parent() != dir.ino) co_return Result<void>();
-    const auto age =
-        attr->mtime() < now_
-            ? (static_cast<std::uint64_t>(now_) - static_cast<std::uint64_t>(attr->mtime())) / 1'000'000'000
-            : 0;
-    const auto wanted = aged_class(classes_, dir.number, age);
-    const bool is_concerned =
-        request_.scope != Scope::ageing || wanted != dir.number || ages_into(classes_, dir.number, class_of(*attr));
+    if (attr->nlink() > 1 && ((attr->parent() != 0 && attr->parent() != dir.ino) || !linked_.insert(entry.ino).second))
+      co_return Result<void>();
+    const auto wanted = wanted_class(dir, *attr);
+    const bool is_concerned = request_.scope != Scope::ageing || dir.is_repeat || wanted != dir.number ||
+                              ages_into(classes_, dir.number, class_of(*attr));
     std::uint64_t moved = 0;
     const auto done = is_concerned ? co_await move_file(*attr, wanted, moved) : Result<void>();
+    if (done.code() == Errc::disk_full) CO_TRY_VOID(co_await keep_writable(entry.ino, wanted));
     ++applied_.files;
     applied_.files_moved += moved > 0 ? 1 : 0;
     applied_.bytes_moved += moved;
+    applied_.bytes_into.at(wanted) += moved;
     if (moved > 0) applied_.with_snapshots.insert(dir.with_snapshots.begin(), dir.with_snapshots.end());
     advance(attr->allocated() - std::min(attr->allocated(), request_.is_dry_run ? 0 : moved));
     co_return done ? done : note_left(joined(dir.path, entry.name), wanted, done.error());
@@ -155,14 +191,27 @@ class ClassWalk {
       moved = std::reduce(bytes.begin(), bytes.end()) - bytes.at(wanted);
       co_return Result<void>();
     }
-    // A file of a full class could not be written any more.
     if (full_[wanted] && class_of(attr) != wanted) co_return Error{Errc::disk_full, {}};
     CO_TRY_VOID(co_await set_class(attr, wanted));
+    if (attr.allocated() == 0) co_return Result<void>();
     co_return co_await files_.migrate(
         attr.ino(), {.before_copy = std::bind_front(&ClassWalk::before_copy, this), .moved = [&](std::uint64_t bytes) {
                        moved += bytes;
                        advance(bytes);
                      }});
+  }
+
+  /// In a full class the file could not be written any more, so it gets the other class that has most of its blocks.
+  awaitable<Result<void>> keep_writable(Ino ino, ClassNumber full) {
+    full_.set(full);
+    const auto attr = co_await files_.get_attributes(ino);
+    if (!attr || class_of(*attr) != full) co_return Result<void>();
+    auto bytes = (co_await files_.bytes_by_class(ino)).value_or(BytesByClass());
+    bytes.at(full) = 0;
+    const auto most = std::ranges::max_element(bytes);
+    const auto done =
+        *most == 0 ? Result<void>() : co_await set_class(*attr, static_cast<ClassNumber>(most - bytes.begin()));
+    co_return removed_meanwhile(done.code()) ? Result<void>() : done;
   }
 
   awaitable<Result<void>> before_copy(ClassNumber number) {
@@ -174,13 +223,13 @@ class ClassWalk {
   Result<void> note_left(std::string path, ClassNumber wanted, const Error& error) {
     auto why = error.context;
     if (removed_meanwhile(error.code)) return {};
+    if (is_refused_) return error;
     if (error.code == Errc::disk_full) {
-      full_.set(wanted);
       why = "class " + class_name(classes_, wanted) + " is full";
     } else if (error.code == Errc::read_only) {
       why = "it has a name in a mirror";
     } else if (error.code != Errc::would_block && error.code != Errc::not_permitted && error.code != Errc::corrupt &&
-               error.code != Errc::io_error) {
+               error.code != Errc::io_error && error.code != Errc::unavailable) {
       return error;
     }
     if (++applied_.files_left <= kLeftListedMax) applied_.left.push_back({std::move(path), std::move(why)});
@@ -198,7 +247,9 @@ class ClassWalk {
   const std::int64_t now_;
   HealthGate gate_;
   std::vector<Directory> pending_;
+  std::set<Ino> linked_;  ///< These files of the present directory have several names, and were visited.
   ClassSet full_;
+  bool is_refused_ = false;  ///< The key may not change classes.
   std::uint64_t reached_ = 0;
   Applied applied_;
 };

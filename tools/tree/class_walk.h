@@ -49,6 +49,7 @@ struct Applied {
     std::string path, why;
   };
   std::uint64_t files = 0, files_moved = 0, bytes_moved = 0, files_left = 0;
+  BytesByClass bytes_into = {};
   std::vector<Left> left = {};
   std::vector<std::string> mirrors = {};  ///< These read-only directories were left out.
   std::set<Ino> with_snapshots = {};      ///< These directories have moved files below them.

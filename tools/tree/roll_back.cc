@@ -17,6 +17,7 @@
 #include "tools/cli/output/text.h"
 #include "tools/tree/attributes.h"
 #include "tools/tree/caller.h"
+#include "tools/tree/class_walk.h"
 #include "tools/tree/paths.h"
 #include "tools/tree/sums.h"
 
@@ -51,6 +52,7 @@ class RollBack {
             dir.then, is_top ? target_.place : EntryPlace{plan_.directories[dir.parent].today.ino(), dir.name});
         if (!made) co_return about(dir.path, made.error());
         dir.today = *std::move(made);
+        if (dir.then.is_class_root()) CO_TRY_VOID(co_await restore_class(dir));
       }
       CO_TRY_VOID(co_await copy_into(dir));
     }
@@ -106,6 +108,16 @@ class RollBack {
                 [attr = dir.today](FileSystem& files) { return set_quota(files.client(), attr.ino(), attr.quota()); });
       CO_TRY_VOID(co_await set_quota(files_.client(), dir.today.ino(), {}));
     }
+    co_return Result<void>();
+  }
+
+  /// A directory that still exists keeps its class of today.
+  awaitable<Result<void>> restore_class(const Directory& dir) {
+    const auto done = co_await set_directory_class(files_, dir.today.ino(), class_of(dir.then), true);
+    if (done.code() != Errc::not_permitted) co_return done;
+    show_status("");
+    fmt::print(stderr, "Note: {} had a storage class of its own, which only an administrator can set.\n",
+               printable(dir.path));
     co_return Result<void>();
   }
 

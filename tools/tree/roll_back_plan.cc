@@ -122,8 +122,10 @@ class RollBackPlanner {
   awaitable<Result<bool>> is_unchanged(wire::Attr then, const wire::Attr& today) {
     then.set_ino(files_.origin_of(then.ino()));
     // A copy within the ring is cheaper than a comparison of bytes. But these files cannot be replaced, or an earlier
-    // run has copied them.
-    if (!resumes_ && (today.flags() & kFlagsSticking) == 0) co_return is_untouched(then, today);
+    // run has copied them, or probably only their blocks have moved, perhaps to a class with more space.
+    const bool has_moved =
+        then.ino() == today.ino() && then.ctime() == today.ctime() && class_of(then) != class_of(today);
+    if (!resumes_ && !has_moved && (today.flags() & kFlagsSticking) == 0) co_return is_untouched(then, today);
     co_return co_await are_equal({then_, then}, {today_, today});
   }
 

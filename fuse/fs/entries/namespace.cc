@@ -185,7 +185,8 @@ awaitable<Result<wire::Inode>> Namespace::new_inode(Ino dir, NewObject object, C
   attr.set_nlink(is_directory ? 2 : 1);
   attr.set_rdev(object.rdev);
   attr.set_flags(parent.flags & (kFlagsInherited | (is_directory ? kFlagDirSync : 0)));
-  if (is_directory || object.type == wire::FILE_REGULAR) attr.set_storage_class(parent.storage_class);
+  if (is_directory || object.type == wire::FILE_REGULAR)
+    attr.set_storage_class(object.storage_class.value_or(parent.storage_class));
   if (is_directory) attr.set_parent(dir);
   CO_TRY_VOID(hand_down(parent, caller.umask, inode));
   inode.set_target(std::move(object.target));

@@ -36,6 +36,7 @@ fails_saying "no class 'fast'" podman_on 1 volume create --driver chordfs -o cla
 chordfs class create fast --via "$(peer a)"
 podman_on 1 volume create --driver chordfs -o size=10M -o mode=1777 -o class=fast data >/dev/null
 is "the volume's class" "$(chordfs class get /volumes/data --via "$(peer a)" --json | field "j['class']")" fast
+fails_saying "another class" podman_on 2 volume create --driver chordfs -o class=default data
 podman_on 2 volume create --driver chordfs data >/dev/null
 is "the volume on the second host" "$(container 2 'stat -c %a /data; df -k --output=size /data | tail -n 1 | tr -d " "' --rm)" $'1777\n10240'
 fails_saying 'quota exceeded' container 1 'dd if=/dev/zero of=/data/large bs=1M count=11' --rm

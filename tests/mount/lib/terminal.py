@@ -3,7 +3,7 @@
     terminal.py PATTERN ACTION COMMAND...
 
 Waits until the terminal shows PATTERN (a regular expression over all that was written so far), then does ACTION: a key
-to be typed (q), a signal by name (INT), or "none". Prints what the terminal was sent, and exits as the command
+(q) or a whole line to be typed, a signal by name (INT), or "none". Prints what the terminal was sent, and exits as the command
 does; with 99 if PATTERN never came, or if the terminal's mode afterwards is not what it was before. The limit of two
 minutes is a safety net against a hang, not a measurement.
 """
@@ -49,7 +49,7 @@ while True:
         break  # It has ended, and everything that it wrote has been read.
     if not acted and pattern.search(shown):
         acted = True
-        if len(action) == 1:
+        if len(action) == 1 or action.endswith("\n"):
             os.write(master, action.encode())
         elif action != "none":
             os.kill(pid, signal.Signals["SIG" + action])

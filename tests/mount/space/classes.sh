@@ -37,6 +37,7 @@ chordfs class change fast --then cold --after 30d
 before=$(definitions)
 fails_saying 'exists already' chordfs class create fast
 fails_saying 'the ring has: hdd, meta, ssd' chordfs class create other --disks nvme
+fails_saying 'is empty' chordfs class create other --disks ''
 fails_saying 'only one' chordfs class create other --replicas 3 --code 2+1
 fails_saying 'odd\|1, 3' chordfs class create other --replicas 2
 fails_saying '5 replicas need 5 nodes' chordfs class create other --replicas 5
@@ -64,17 +65,25 @@ for file in db/new archive/file; do dd if="$work/contents" of="$m/$file" bs=1M c
 wait_until "the blocks are in place" 120 is_in_place '72 18'
 wait_until "the old blocks are gone" 120 has_no_blocks 0
 is "locate" "$(chordfs locate /archive/file --json | field "j['class'], j['blocks'][0]['class'], j['blocks'][0]['coding']")" "('cold', 'cold', '2+1')"
-status_text | contains 'class cold (code 2+1) is the limit'
+status_text | contains 'class cold (code 2+1) is less safe'
 is "what the data survives" "$(status "j['data_survives']")" 1
 stored_is_exported() { [ "$(metric 'chordfs_ring_class_stored_bytes{class="fast"}' a b c)" -eq $((72 << 20)) ]; }
 wait_until "the metrics have the class" 120 stored_is_exported
 size_mib() { df --output=size -B1M "$m/$1" | tail -n 1; }
 [ "$(size_mib db)" -le 512 ] && [ "$(size_mib archive)" -gt 1024 ] || fail "df shows $(size_mib db) and $(size_mib archive) MiB"
 
+step "a node that keeps its blocks, but has no disk for new ones, is no spare"
+chordfs disk tag "$(peer c)" "$d/c.disk-ssd" other --force
+wait_until "status promises nothing" 120 holds "j['can_lose'] == 0"
+fails_saying 'class fast' chordfs can-stop "$(peer a)"
+chordfs disk tag "$(peer c)" "$d/c.disk-ssd" ssd
+wait_until "the blocks are in place" 120 is_in_place '72 18'
+
 step "a failed SSD is not replaced by a hard disk, but by another SSD"
 umount -l "$d/a.disk-ssd"
 wait_until "status names the class" 120 eval "status_text | contains 'class fast .* on only 2 nodes'"
 fails_saying 'class fast' chordfs can-stop "$(peer b)"
+fails_saying 'class fast.*could not be emptied' chordfs disk drain "$(peer b)" "$d/b.disk-ssd" --force
 dd if="$work/contents" of="$m/db/new" bs=1M conv=fsync status=none
 lies_only_on 1 ssd || fail "blocks have spilled"
 small_disks 512 a.disk-ssd2
@@ -100,12 +109,30 @@ wait_until "the blocks are in place" 300 is_in_place '72 18'
 chordfs disk ls "$(peer c)" | contains " hdd  *$d/c.disk-hdd"
 check_files
 
+step "a node that holds fragments on a failed disk cannot leave without a successor"
+small_disks 96 d
+small_disks 512 d.disk-ssd
+start_host d a
+mkdir "$d/aside"
+mount --bind "$d/c.disk-hdd" "$d/aside"
+umount -l "$d/c.disk-hdd"
+wait_until "status names the class" 120 eval "status_text | contains 'class cold .* on only 2 nodes'"
+fails_saying 'class cold.*needs 3 nodes' chordfs leave "$(peer c)" --force
+mount --move "$d/aside" "$d/c.disk-hdd"
+wait_until "the disk is back" 120 has_failed_disks 0
+leave_node d a
+wait_until "the blocks are in place" 300 is_in_place '72 18'
+
 step "a change of the class moves its snapshots too"
 chordfs snapshot /db kept
 rm "$m/db/new"
 chordfs class change fast --disks hdd
 lies_only_on 1 hdd || fail "the command has returned before the blocks have moved"
 cmp "$m/db/.snapshots/kept/new" "$work/contents"
+
+step "on a terminal, a yes accepts less safety"
+python3 "$here/lib/terminal.py" 'Go on' $'y\n' "$bin/chordfs" class change fast --replicas 1 >/dev/null
+is "MiB of one replica" "$(class_mib 1)" 24
 
 step "there are fifteen classes"
 for number in $(seq 3 15); do chordfs class create "more$number" >/dev/null; done

@@ -86,6 +86,46 @@ same <(state_of "$m/top/.snapshots/before") "$work/log/snapshot" "the runs have 
 cmp "$m/top/busy/database" "$work/database"
 cmp "$m/top/still/sparse" "$work/sparse"
 
+step "a file moves although one of its blocks is rewritten all the time"
+rm "$work/stop"
+CHORDFS_TEST=$work python3 - "$m/top/busy/database" "$work/stop" <<'PYTHON' &
+import os, sys
+file = os.open(sys.argv[1], os.O_RDWR)
+page = os.pread(file, 8192, 0)
+while not os.path.exists(sys.argv[2]):
+    os.pwrite(file, page, 0)
+    os.fsync(file)
+PYTHON
+writer=$!
+background+=("$writer")
+for class in fast cold fast; do chordfs class set /top/busy $class; done
+: >"$work/stop"
+wait "$writer" || fail "the writer has failed"
+is "the blocks of the busy file" "$(classes_of_file /top/busy/database)" fast
+cmp "$m/top/busy/database" "$work/database"
+
+step "a slow run does not undo a later one"
+mkdir -p "$m"/raced/{1..6}
+for number in {1..6}; do head -c 8M /dev/urandom >"$m/raced/$number/file"; done
+sync "$m"
+CHORDFS_TEST=$work "$bin/chordfs" class set /raced fast >"$work/log/slow" &
+run=$!
+background+=("$run")
+until [ -s "$work/log/slow" ] || gone "$run"; do :; done
+kill -s STOP "$run" 2>/dev/null || true
+chordfs class set /raced cold
+kill -s CONT "$run" 2>/dev/null || true
+wait "$run"
+for number in {1..6}; do is "the blocks of $number/file" "$(classes_of_file "/raced/$number/file")" cold; done
+
+step "a restore keeps moved files, and gives a removed directory its class"
+chordfs class set /raced/1 fast
+chordfs snapshot /raced kept
+rm -r "$m/raced/1"
+chordfs class set /raced default
+chordfs snapshot restore /raced kept | contains '1 copied.* 5 unchanged'
+is "the blocks of the restored file" "$(classes_of_file /raced/1/file)" fast
+
 step "old files age, and return when they are written"
 mkdir "$m/projects"
 chordfs class set /projects fast

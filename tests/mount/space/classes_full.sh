@@ -57,10 +57,13 @@ cmp "$m/archive/removed" "$work/contents"
 step "files that do not fit stay where they are, and can be written"
 mkdir "$m/archive/large"
 for file in 1 2 3 4; do store archive/large/$file; done
+chordfs class set /archive/large fast --dry-run 2>&1 | contains 'class fast has only'
 fails_saying 'class fast is full' chordfs class set /archive/large fast
-for file in 1 2 3 4; do cmp "$m/archive/large/$file" "$work/contents"; done
+for file in 1 2 3 4; do
+  cmp "$m/archive/large/$file" "$work/contents"
+  store archive/large/$file
+done
 chordfs class unset /archive/large
-store archive/large/1
 
 step "moving files away makes space"
 chordfs class set /db slow
@@ -68,4 +71,19 @@ mkdir "$m/again"
 chordfs class set /again fast
 wait_until "the class takes files again" 120 store again/file
 cmp "$m/db/0" "$work/contents"
+
+step "full hard disks leave the trash of the SSDs alone"
+store again/removed
+rm "$m/again/removed"
+for name in a b c; do fallocate -l "$(($(df --output=avail -BM "$d/$name.disk-hdd" | tr -dc 0-9) - 100))M" "$d/$name.disk-hdd/filler"; done
+for name in a b c; do fallocate -l 150M "$d/$name.disk-ssd/filler"; done
+may_lose m '/archive/*'
+count=0
+while store "archive/$count" 2>/dev/null; do count=$((count + 1)); done
+for _ in 1 2 3 4 5; do
+  must_fail "a write into the full class" store archive/more
+  head -c 100k "$work/contents" | dd of="$m/again/small" conv=fsync status=none
+done
+chordfs restore /again/removed
+rm "$d"/*/filler
 finish

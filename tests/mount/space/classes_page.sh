@@ -75,10 +75,13 @@ for top in projects archive; do same_tree "$work/tree/$top" "$m/$top"; done
 same_tree "$work/tree/archive" "$m/archive/.snapshots/released"
 far chordfs class create local --replicas 1 --force
 fails_saying 'new-only' far chordfs class set /projects local
-far chordfs class set /projects local --new-only
-cp "$work/tree/archive/1" "$m/projects/later"
+mkdir "$m/projects/sub"
+far chordfs mirror sync /projects
+far chordfs class set /projects/sub local --new-only
+cp "$work/tree/archive/1" "$m/projects/sub/later"
+ln "$m/projects/sub/later" "$m/projects/sub/linked"
 far chordfs mirror sync /projects
 far chordfs mirror verify /projects
-is "the class at the secondary" "$(far classes_of_file /projects/later)" local
+is "the class at the secondary" "$(far classes_of_file /projects/sub/later)" local
 stop_node far
 finish

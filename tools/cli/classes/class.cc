@@ -95,6 +95,11 @@ Result<ClassChange> read_change(const ClassAsked& asked) {
   return change;
 }
 
+/// An unset variable of a script must not pass for the default.
+std::string empty_value(const std::string& typed) {
+  return trimmed(typed).empty() ? "the value is empty" : "";
+}
+
 int run_class(ClassAsked asked, Shared shared) {
   if (asked.verb == "list") asked.verb = "ls";
   if (const auto usage = check_class_usage(asked); !usage) return wrong_usage(shared, usage.error().context);
@@ -137,12 +142,18 @@ void add_class(Program& program) {
          "its files; unset DIR: follow the parent again; apply DIR: move what is not in its class; get PATH")
       .one_of(std::vector<std::string>{"ls", "list", "create", "change", "get", "set", "unset", "apply"});
   sub.option("ARGUMENTS", asked->words, "The name of a class, a path, or both");
-  sub.option("--disks", asked->disks, "The tag of the class's disks, or all (default: all)").value_name("TAG");
+  sub.option("--disks", asked->disks, "The tag of the class's disks, or all (default: all)")
+      .value_name("TAG")
+      .check(empty_value);
   sub.option("--replicas", asked->replicas, "1, 3, 5 or 7 (default: as many as the ring has now)").value_name("N");
-  sub.option("--code", asked->code, "An erasure code instead of replicas").value_name("K+M");
-  sub.option("--then", asked->then, "The class that unchanged files go to, or none").value_name("CLASS");
-  sub.option("--after", asked->after, "How long a file must be unchanged for that: 12h, 30d").value_name("TIME");
-  sub.option("--name", asked->name, "With change: a new name").value_name("NAME");
+  sub.option("--code", asked->code, "An erasure code instead of replicas").value_name("K+M").check(empty_value);
+  sub.option("--then", asked->then, "The class that unchanged files go to, or none")
+      .value_name("CLASS")
+      .check(empty_value);
+  sub.option("--after", asked->after, "How long a file must be unchanged for that: 12h, 30d")
+      .value_name("TIME")
+      .check(empty_value);
+  sub.option("--name", asked->name, "With change: a new name").value_name("NAME").check(empty_value);
   sub.flag("--new-only", asked->flags.new_only, "With set and unset: leave the existing files where they are");
   sub.flag("--dry-run", asked->flags.dry_run, "With set, unset and apply: only say how much would move");
   sub.flag("--ageing,--aging", asked->flags.ageing, "With apply: move only files below classes that have --then");

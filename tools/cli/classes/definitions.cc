@@ -7,6 +7,7 @@
 #include <set>
 
 #include "proto/base/at_end.h"
+#include "proto/base/text/words.h"
 #include "proto/client/whole_ring.h"
 #include "tools/cli/classes/verbs.h"
 #include "tools/cli/frame/subcommand.h"
@@ -90,8 +91,7 @@ void print_classes(const std::vector<ClassHealth>& rows, const StorageClasses& c
   }
   fmt::print("{}", table.text());
   for (const auto& [tag, count] : count_tags(look.statuses))
-    fmt::print("tag {}: {} disk{} on {} node{}{}\n", tag, count.disks, count.disks == 1 ? "" : "s", count.nodes.size(),
-               count.nodes.size() == 1 ? "" : "s",
+    fmt::print("tag {}: {} on {}{}\n", tag, count_text(count.disks, "disk"), count_text(count.nodes.size(), "node"),
                count.guessed == 0 ? ""
                                   : fmt::format("; guessed for {}, as virtual or unknown devices: confirm it with "
                                                 "chordfs disk tag",

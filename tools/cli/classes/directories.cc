@@ -5,6 +5,7 @@
 #include <boost/json/array.hpp>
 
 #include "proto/base/text/utf8.h"
+#include "proto/base/text/words.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/posix/amount.h"
 #include "tools/cli/classes/verbs.h"
@@ -16,10 +17,6 @@
 namespace chordfs::cli {
 
 namespace {
-
-std::string files_text(std::uint64_t count) {
-  return fmt::format("{} file{}", count, count == 1 ? "" : "s");
-}
 
 awaitable<Result<wire::Attr>> directory_for(FileSystem& files, std::string path, ClassFlags flags) {
   CO_TRY_VOID(co_await require_feature(files.client(), feature::kStorageClasses));
@@ -45,6 +42,15 @@ awaitable<Result<void>> warn_of_copies(Client& client, const Applied& applied, b
   co_return Result<void>();
 }
 
+awaitable<Result<void>> warn_of_space(Client& client, const Applied& applied) {
+  CO_TRY(const auto statuses, co_await client.walk());
+  for (ClassNumber number = 0; number < kClassesMax; ++number)
+    if (const auto free = space_of(statuses, number).bytes_free; applied.bytes_into.at(number) > free)
+      fmt::print(stderr, "Note: class {} has only {} free, and would get {}.\n",
+                 class_name(classes_in(statuses), number), human(free), human(applied.bytes_into.at(number)));
+  co_return Result<void>();
+}
+
 void print_applied(const Applied& applied, const std::string& path, ClassFlags flags) {
   if (flags.json) {
     boost::json::array left;
@@ -62,7 +68,7 @@ void print_applied(const Applied& applied, const std::string& path, ClassFlags f
   for (const auto& one : applied.left) fmt::print("not moved: {}: {}\n", shown(one.path), printable(one.why));
   if (flags.new_only) return;
   fmt::print("{}: {} {} in {} of {}\n", shown(path), flags.dry_run ? "would move" : "moved", human(applied.bytes_moved),
-             applied.files_moved, files_text(applied.files));
+             applied.files_moved, count_text(applied.files, "file"));
 }
 
 awaitable<Result<Applied>> walk_with_bar(FileSystem& files, ApplyRequest request) {
@@ -88,9 +94,10 @@ awaitable<Result<int>> apply_to(FileSystem& files, ApplyRequest request, ClassFl
   for (const auto& path : applied.mirrors)
     fmt::print(stderr, "Note: {} is a mirror's secondary, and was left out.\n", printable(path));
   CO_TRY_VOID(co_await warn_of_copies(files.client(), applied, flags.dry_run));
+  if (flags.dry_run) CO_TRY_VOID(co_await warn_of_space(files.client(), applied));
   if (applied.files_left == 0) co_return kDone;
-  co_return Error{Errc::busy, fmt::format("{} could not be moved: repeat this with chordfs class apply",
-                                          files_text(applied.files_left))};
+  co_return Error{Errc::busy, fmt::format("{} could not be moved: once the cause is gone, run chordfs class apply",
+                                          count_text(applied.files_left, "file"))};
 }
 
 }  // namespace
@@ -146,7 +153,8 @@ awaitable<Result<int>> set_class(FileSystem& files, std::string path, std::optio
     if (const auto set = co_await set_directory_class(files, dir.ino(), number, name.has_value()); !set)
       co_return about(path, set.error());
     if (!flags.json)
-      fmt::print("{} has class {}{}\n", shown(path), class_name(classes, number), name ? "" : ", like its parent");
+      fmt::print("{} has class {}{}\n", shown(path), class_name(classes, number),
+                 name || dir.ino() == kRootIno ? "" : ", like its parent");
     std::fflush(stdout);
   }
   co_return co_await apply_to(files, {.dir = dir.ino(), .path = path, .as_if = number}, flags);

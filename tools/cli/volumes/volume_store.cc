@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/json/parse.hpp>
 #include <charconv>
 #include <chrono>
 #include <climits>
@@ -188,27 +189,42 @@ Result<std::vector<std::string>> VolumeStore::list() const {
   return names;
 }
 
+/// Runs this program, and returns its output.
+static Result<std::string> run_command(std::vector<std::string> words) {
+  words.insert(words.begin(), "/proc/self/exe");
+  auto ended = run_program(words, {}, Complaints::in_output);
+  if (ended.code != 0) return {Errc::io_error, std::string(trimmed(ended.output))};
+  return std::move(ended.output);
+}
+
+static Result<void> check_same_class(const std::string& name, const std::string& path, const std::string& wanted) {
+  TRY(const auto found, run_command({"class", "get", path, "--json"}));
+  boost::system::error_code error;
+  const auto parsed = boost::json::parse(found, error);
+  if (const auto* own = parsed.find_pointer("/class", error); own != nullptr && *own == boost::json::value(wanted))
+    return {};
+  return {Errc::exists, fmt::format("volume {} exists with another class. To change it, run `chordfs class set {} {}`",
+                                    name, shell_word(path), wanted)};
+}
+
 Result<void> VolumeStore::prepare(const VolumePath& path, const VolumeOptions& options) const {
   constexpr std::uint32_t kKeep = -1;
   if (::mkdir(path.c_str(), S_IRWXU) != 0 ||
       ::chown(path.c_str(), options.uid.value_or(kKeep), options.gid.value_or(kKeep)) != 0 ||
       ::chmod(path.c_str(), options.mode.value_or(kVolumeModeDefault)) != 0)
     return failure_at(path);
-  const auto run = [](std::vector<std::string> words) -> Result<void> {
-    words.insert(words.begin(), "/proc/self/exe");
-    const auto ended = run_program(words, {}, Complaints::in_output);
-    return ended.code == 0 ? Result<void>() : Error{Errc::io_error, std::string(trimmed(ended.output))};
-  };
   if (!options.storage_class.empty())
-    TRY_VOID(run({"class", "set", path.string(), options.storage_class, "--new-only"}));
+    TRY_VOID(run_command({"class", "set", path.string(), options.storage_class, "--new-only"}));
   if (options.bytes == 0 && options.files == 0) return {};
-  return run({"quota", "set", path.string(), "--size", std::to_string(options.bytes), "--files",
-              std::to_string(options.files)});
+  TRY_VOID(run_command({"quota", "set", path.string(), "--size", std::to_string(options.bytes), "--files",
+                        std::to_string(options.files)}));
+  return {};
 }
 
 Result<void> VolumeStore::create(const std::string& name, const VolumeOptions& options) const {
   return with_volume_locked(directory_, name, [&]() -> Result<void> {
     if (const auto path = path_of(name)) {
+      if (!options.storage_class.empty()) TRY_VOID(check_same_class(name, path->string(), options.storage_class));
       struct statvfs space{};
       if (::statvfs(path->c_str(), &space) != 0) return failure_at(*path);
       if (options.bytes == 0 || space.f_blocks == options.bytes / space.f_frsize) return {};

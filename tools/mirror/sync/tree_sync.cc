@@ -342,7 +342,10 @@ class TreeSync {
     if (is_directory(inode.newer) || inode.newer.nlink() <= 1) co_return co_await make(inode, place);
     CO_TRY(const auto staged, co_await staging_.place_for(Staging::Kind::linked, inode.newer.ino()));
     CO_TRY(inode.copy, co_await look_up(files_, staged));
-    if (inode.copy.ino() == 0) CO_TRY_VOID(co_await make(inode, staged));
+    if (inode.copy.ino() == 0) {
+      CO_TRY(const auto dir, co_await files_.get_attributes(place.dir));
+      CO_TRY_VOID(co_await make(inode, staged, class_of(dir)));
+    }
     // The last name of a file that has as many as it can have takes the place of the staged one.
     if (inode.copy.nlink() == kLinksMax)
       co_return co_await files_.rename(staged.dir, staged.name, place.dir, place.name, Rename::plain);
@@ -351,9 +354,10 @@ class TreeSync {
   }
 
   /// Only its owner can use it until it is complete.
-  awaitable<Result<void>> make(Inode& inode, const Place& place) {
+  awaitable<Result<void>> make(Inode& inode, const Place& place, std::optional<ClassNumber> storage_class = {}) {
     const auto& like = inode.newer;
-    NewObject object{.type = like.type(), .mode = like.mode() & 0700, .rdev = like.rdev()};
+    NewObject object{
+        .type = like.type(), .mode = like.mode() & 0700, .rdev = like.rdev(), .storage_class = storage_class};
     if (like.type() == wire::FILE_SYMLINK) {
       CO_TRY(auto details, co_await read_details({newer_, like}));
       object.target = std::move(details.target);
