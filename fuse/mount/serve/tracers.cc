@@ -55,8 +55,9 @@ std::string_view Tracers::why_refused(const LocalSocket& socket) const {
       peer && (owners().users.same() || text_of("/proc/sys/kernel/overflowuid") != fmt::format("{}\n", peer->uid));
   const auto caller = is_known ? rights_of(peer->pid, peer->uid) : Rights();
   const auto own = own_rights();
-  if (!may_control(caller, own) && !(is_known && peer->pid != 0 && is_hidden_root(caller, own, rights_of(1, 0))))
-    return "only root and the user who mounted it may trace it, and not from another container";
+  const bool is_allowed =
+      may_control(caller, own) || (is_known && peer->pid != 0 && is_hidden_root(caller, own, rights_of(1, 0)));
+  if (!is_allowed) return "only root and the user who mounted it may trace it, and not from another container";
   return tracers_.size() < kTracersMax ? "" : "too many commands are tracing it: end one of them";
 }
 

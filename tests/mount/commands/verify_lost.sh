@@ -36,10 +36,8 @@ step "the node without the metadata is lost"
 lost=b kept=a
 if [ "$(chordfs ring --json | field "[n['endpoint'] for n in j['nodes'] if n['copies'] == 0][0]")" = "$(peer a)" ]; then lost=a kept=b; fi
 kill_node $lost
-declines() {
-  echo n | python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' "$bin/chordfs" forget "$(peer $lost)" >"$work/log/forget"
-  grep -q 'forgotten' "$work/log/forget"
-}
+answer() { python3 "$here/lib/terminal.py" 'Forget it|chordfs forget:' "$1"$'\n' "$bin/chordfs" forget "$(peer $lost)" >"$work/log/forget"; }
+declines() { ! answer n && grep -q 'forgotten' "$work/log/forget"; }
 wait_until "forget knows that it is lost" 120 declines
 contains 'may have the only replica' "$work/log/forget" || fail "forget does not ask: $(cat "$work/log/forget")"
 contains 'is not forgotten' "$work/log/forget" || fail "forget ignores the answer: $(cat "$work/log/forget")"

@@ -46,9 +46,9 @@ bool is_pod_down(const boost::json::value& pod, bool is_silent) {
              });
            });
   };
-  // Only the control plane marks a pod whose containers are ready, when its kubelet is silent.
-  const bool has_lost_kubelet = has("/status/conditions", {{"type", "ContainersReady"}, {"status", "True"}});
-  return ((has_lost_kubelet || is_silent) && has("/status/conditions", {{"type", "Ready"}, {"status", "False"}})) ||
+  // A pod with ready containers is marked as not ready only by the control plane, when its kubelet is silent.
+  const bool has_ready_containers = has("/status/conditions", {{"type", "ContainersReady"}, {"status", "True"}});
+  return ((has_ready_containers || is_silent) && has("/status/conditions", {{"type", "Ready"}, {"status", "False"}})) ||
          !string_at(pod, "/metadata/deletionTimestamp").empty() ||
          !has("/status/containerStatuses", {{"name", "node"}, {"started", true}});
 }
