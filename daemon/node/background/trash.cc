@@ -56,6 +56,13 @@ std::int64_t Trash::keep_after(ClassNumber number) const {
   return std::max(std::min(state.given_up_to, now), settings_.is_confirmed() ? clock_.at_least_ago(keep()) : 0);
 }
 
+std::int64_t Trash::keep_after() const {
+  auto earliest = keep_after(kDefaultClass);
+  for (ClassNumber number = 1; number < count_classes(settings_.known().classes()); ++number)
+    earliest = std::min(earliest, keep_after(number));
+  return earliest;
+}
+
 Time Trash::short_at() const {
   return std::ranges::max(classes_, {}, &ClassState::short_at).short_at;
 }
@@ -116,18 +123,18 @@ void Trash::filled(ArcNumber arc) {
   if (usage_of(arc, kDefaultClass) == nullptr || looking_ == arc) look_at(arc);
 }
 
-const wire::TrashUsage* Trash::usage_of(ArcNumber arc, ClassNumber number) const {
+const wire::TrashUsage* Trash::usage_of(ArcNumber arc, ClassNumber list) const {
   const auto filled = filled_.find(arc);
   if (filled == filled_.end()) return nullptr;
   const auto& parts = filled->second.classes();
-  const auto found = std::ranges::find(parts, number, &wire::TrashUsage::storage_class);
+  const auto found = std::ranges::find(parts, list, &wire::TrashUsage::storage_class);
   return found == parts.end() ? nullptr : &*found;
 }
 
 std::uint64_t Trash::bytes(ClassNumber number) const {
   std::uint64_t sum = 0;
   for (const auto& [arc, all] : filled_)
-    if (const auto* usage = usage_of(arc, number); usage != nullptr && arcs_.leads(arc)) sum += usage->bytes();
+    for (const auto& part : all.classes()) sum += class_of(part) == number && arcs_.leads(arc) ? part.bytes() : 0;
   return sum;
 }
 
@@ -163,12 +170,15 @@ awaitable<bool> Trash::look(ArcNumber arc) {
   co_return static_cast<bool>(usage) && filled_.contains(arc);
 }
 
-awaitable<void> Trash::expire(ArcNumber arc, ClassNumber number) {
-  for (int portion = 0; portion < kExpiriesAtOnce && usage_of(arc, number) != nullptr; ++portion) {
-    const auto before = keep_after(number), now = clock_.now();
+awaitable<void> Trash::expire(ArcNumber arc, ClassNumber list) {
+  for (int portion = 0; portion < kExpiriesAtOnce && usage_of(arc, list) != nullptr; ++portion) {
+    const auto had = *usage_of(arc, list);
+    const auto number = class_of(had);
+    // The first list has the names of the files of all classes.
+    const auto before = list == kDefaultClass && had.bytes() == 0 ? keep_after() : keep_after(number),
+               now = clock_.now();
     // Names stay up to a hundredth of their time longer, so that many go in one log entry.
     const auto grace = portion == 0 && before < now ? std::min(now - before, keep().count()) / 100 : 0;
-    const auto had = *usage_of(arc, number);
     if (had.oldest() >= before - grace) co_return;
     if (std::min(had.oldest(), now) > now - keep().count() && runtime_.now() >= logged_at_ + kLogGivingWayEvery) {
       logged_at_ = runtime_.now();
@@ -177,11 +187,11 @@ awaitable<void> Trash::expire(ArcNumber arc, ClassNumber number) {
     }
     wire::Operation operation;
     operation.mutable_expire()->set_before(before);
-    operation.mutable_expire()->set_storage_class(number);
+    operation.mutable_expire()->set_storage_class(list);
     std::ignore = co_await propose_(arc, std::move(operation));
     if (had.inodes() > 0) expect_room();
     if (!co_await look(arc)) co_return;
-    if (const auto* left = usage_of(arc, number); left != nullptr && left->oldest() == had.oldest()) co_return;
+    if (const auto* left = usage_of(arc, list); left != nullptr && left->oldest() == had.oldest()) co_return;
   }
 }
 
@@ -192,7 +202,7 @@ awaitable<void> Trash::rounds() {
     for (const auto arc : std::set(unknown_)) co_await look(arc);
     std::erase_if(filled_, [this](const auto& one) { return !arcs_.leads(one.first); });
     for (const auto& [arc, usage] : std::map(filled_))
-      for (const auto& part : usage.classes()) co_await expire(arc, class_of(part));
+      for (const auto& part : usage.classes()) co_await expire(arc, part.storage_class());
   }
 }
 

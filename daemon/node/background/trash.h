@@ -40,8 +40,8 @@ class Trash final : public LeaderJob {
   void start() override { tasks_.spawn("empty the trash", rounds()); }
   awaitable<void> stop() override;
 
-  /// What was removed after this time is to stay.
-  std::int64_t keep_after(ClassNumber number = kDefaultClass) const;
+  /// What was removed after this time is to stay, in some storage class at least.
+  std::int64_t keep_after() const;
   /// A name has gone into the arc's trash.
   void filled(ArcNumber arc);
   /// What the arc's trash holds has to be found out anew.
@@ -71,11 +71,12 @@ class Trash final : public LeaderJob {
   void look_at_own_disks(ClassNumber number);
   void heard(ClassNumber number, std::uint64_t shortages);
   void give_way(ClassNumber to);
-  /// Returns null if the arc's trash has nothing of the class.
-  const wire::TrashUsage* usage_of(ArcNumber arc, ClassNumber number) const;
+  /// Returns null if the arc's trash has nothing in this list.
+  const wire::TrashUsage* usage_of(ArcNumber arc, ClassNumber list) const;
   Duration keep() const;
+  std::int64_t keep_after(ClassNumber number) const;
   awaitable<bool> look(ArcNumber arc);
-  awaitable<void> expire(ArcNumber arc, ClassNumber number);
+  awaitable<void> expire(ArcNumber arc, ClassNumber list);
 
   Runtime& runtime_;
   Arcs& arcs_;

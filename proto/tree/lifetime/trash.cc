@@ -48,9 +48,17 @@ bool is_not_kept(State& state, std::uint64_t ino) {
   return inode && (inode->attr().flags() & kFlagNoDump) != 0;
 }
 
+std::string age_key_in(ClassNumber list, const wire::Inode& inode) {
+  return trash_age_key(inode.kept_since(), inode_key(inode.attr().ino()), list);
+}
+
 /// A directory has no blocks, and must stay for as long as anything that was in it.
-ClassNumber trash_class_of(const wire::Inode& inode) {
-  return inode.attr().type() == wire::FILE_REGULAR ? class_of(inode.attr()) : kDefaultClass;
+ClassNumber list_of(const Records& records, const wire::Inode& inode) {
+  if (inode.attr().type() != wire::FILE_REGULAR) return kDefaultClass;
+  if (class_of(inode.attr()) != kDefaultClass) return class_of(inode.attr());
+  // The file may have been removed before the first class was created. No table is ever erased.
+  return records.get(placement_key(1)) && !records.get(age_key_in(kDefaultClass, inode)) ? kDefaultFilesList
+                                                                                         : kDefaultClass;
 }
 
 wire::Amount load_trash_usage(const Records& records, ClassNumber storage_class) {
@@ -117,8 +125,8 @@ void forget_removal(State& state, const wire::ForgetRemoval& step) {
 
 // ---- Inodes ----
 
-std::string age_key_of(const wire::Inode& inode) {
-  return trash_age_key(inode.kept_since(), inode_key(inode.attr().ino()), trash_class_of(inode));
+std::string age_key_of(const Records& records, const wire::Inode& inode) {
+  return age_key_in(list_of(records, inode), inode);
 }
 
 void keep_inode(State& state, wire::Inode& inode, std::uint64_t dir) {
@@ -129,18 +137,20 @@ void keep_inode(State& state, wire::Inode& inode, std::uint64_t dir) {
 
 void move_to_trash(State& state, const wire::Inode& inode) {
   state.erase_orphan(inode.attr().ino());
-  const auto key = age_key_of(inode);
+  const auto list = list_of(state.records(), inode);
+  const auto key = age_key_in(list, inode);
   if (state.records().get(key)) return;
   put_number(state.records(), key, inode.attr().allocated());
-  add_trash_usage(state, trash_class_of(inode), wire::amount_of(inode.attr().allocated(), 1));
+  add_trash_usage(state, list, wire::amount_of(inode.attr().allocated(), 1));
 }
 
 void stop_keeping(State& state, wire::Inode& inode) {
   if (inode.kept_since() == 0) return;
-  const auto key = age_key_of(inode);
+  const auto list = list_of(state.records(), inode);
+  const auto key = age_key_in(list, inode);
   if (const auto bytes = state.records().get(key)) {
     state.records().erase(key);
-    add_trash_usage(state, trash_class_of(inode), wire::Amount() - wire::amount_of(read_u64(*bytes), 1));
+    add_trash_usage(state, list, wire::Amount() - wire::amount_of(read_u64(*bytes), 1));
   }
   inode.clear_kept_since();
   state.touched(inode);
@@ -149,8 +159,9 @@ void stop_keeping(State& state, wire::Inode& inode) {
 
 wire::Answer expire(State& state, const wire::Expire& operation) {
   std::vector<std::string> old;
-  state.records().scan(trash_age_key(0, {}, class_of(operation)),
-                       trash_age_key(std::max<std::int64_t>(operation.before(), 0), {}, class_of(operation)),
+  const auto list = std::min(operation.storage_class(), kDefaultFilesList);
+  state.records().scan(trash_age_key(0, {}, list),
+                       trash_age_key(std::max<std::int64_t>(operation.before(), 0), {}, list),
                        [&](std::string_view key, std::string_view) {
                          old.emplace_back(key);
                          return old.size() < kExpiredAtOnce;
@@ -166,7 +177,7 @@ wire::Answer expire(State& state, const wire::Expire& operation) {
     // A transaction that is about to revive the inode must find it.
     if (extents_left == 0 || inode_lock(state.records(), number_in(key))) continue;
     auto* inode = state.inode(number_in(key));
-    if (inode && age == age_key_of(*inode)) {
+    if (inode && age == age_key_of(state.records(), *inode)) {
       stop_keeping(state, *inode);
       purge_some(state, *inode, extents_left);
     }
@@ -181,12 +192,12 @@ wire::TrashUsage trash_usage(const Records& records) {
   wire::TrashUsage usage;
   const auto all = keys_with_prefix("z");
   // Each scan finds the oldest entry of the next list that has any.
-  for (ClassNumber next = 0; next < kClassesMax;) {
-    const auto from = std::exchange(next, kClassesMax);
+  for (ClassNumber next = 0; next <= kDefaultFilesList;) {
+    const auto from = std::exchange(next, kDefaultFilesList + 1);
     records.scan(trash_age_key(0, {}, from), all.to, [&](std::string_view key, std::string_view) {
       const auto oldest = time_in_trash_age(key);
       auto& part = *usage.add_classes();
-      for (auto number = from; number < kClassesMax; ++number)
+      for (auto number = from; number <= kDefaultFilesList; ++number)
         if (key.starts_with(trash_age_key(oldest, {}, number))) {
           part.set_storage_class(number);
           next = number + 1;

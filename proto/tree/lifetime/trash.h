@@ -11,11 +11,15 @@
 
 #include "proto/base/tunable.h"
 #include "proto/tree/records/state.h"
+#include "proto/wire/table_id.h"
 
 namespace chordfs::tree {
 
 /// Programs such as SQLite remove one name again and again.
 inline constexpr int kRemovalsOfNameMax = 4;
+/// A name must last as long as its file, whatever class that has. So in an arc with storage classes the files of the
+/// default class leave the list of the names and directories, for one with this number.
+inline constexpr ClassNumber kDefaultFilesList = kClassesMax;
 TUNABLE(std::size_t, kExpiredAtOnce, 200, 2);
 TUNABLE(int, kRemovalsPerPage, 2000, 2);
 
@@ -32,7 +36,7 @@ void stop_keeping(State& state, wire::Inode& inode);
 wire::Answer expire(State& state, const wire::Expire& operation);
 
 /// Returns the key under which an inode in the trash stands in a list by age.
-std::string age_key_of(const wire::Inode& inode);
+std::string age_key_of(const Records& records, const wire::Inode& inode);
 wire::TrashUsage trash_usage(const Records& records);
 wire::QueryAnswer list_trash_directories(const Records& records, std::uint64_t after);
 wire::QueryAnswer list_removals(const Records& records, const wire::ListRemovals& query);

@@ -261,7 +261,7 @@ std::string trash_age_key(std::int64_t at, std::string_view key, ClassNumber sto
 }
 std::string_view key_in_trash_age(std::string_view age_key) {
   // No time since 1970 has its top bit set.
-  const bool has_class = age_key.size() > 1 && (static_cast<unsigned char>(age_key[1]) & 0xf0U) == 0x80U;
+  const bool has_class = age_key.size() > 1 && (static_cast<unsigned char>(age_key[1]) & 0xe0U) == 0x80U;
   return age_key.substr(std::min(age_key.size(), 1 + sizeof(std::int64_t) + (has_class ? 1 : 0)));
 }
 std::string trash_usage_key(ClassNumber storage_class) {

@@ -72,18 +72,20 @@ chordfs class set /again fast
 wait_until "the class takes files again" 120 store again/file
 cmp "$m/db/0" "$work/contents"
 
-step "full hard disks leave the trash of the SSDs alone"
-store again/removed
-rm "$m/again/removed"
-for name in a b c; do fallocate -l "$(($(df --output=avail -BM "$d/$name.disk-hdd" | tr -dc 0-9) - 100))M" "$d/$name.disk-hdd/filler"; done
-for name in a b c; do fallocate -l 150M "$d/$name.disk-ssd/filler"; done
-may_lose m '/archive/*'
+step "a shortage on all other disks leaves the trash of the first ones alone"
+chordfs class create small --disks meta
+mkdir "$m/small"
+chordfs class set /small small
+dd if="$work/contents" of="$m/small/removed" bs=1M count=1 conv=fsync status=none
+rm "$m/small/removed"
+for disk in "$d"/?.disk-*; do fallocate -l "$(($(df --output=avail -BM "$disk" | tr -dc 0-9) - 70))M" "$disk/filler"; done
+may_lose m '/plain*'
+store plain-removed
+rm "$m/plain-removed"
 count=0
-while store "archive/$count" 2>/dev/null; do count=$((count + 1)); done
-for _ in 1 2 3 4 5; do
-  must_fail "a write into the full class" store archive/more
-  head -c 100k "$work/contents" | dd of="$m/again/small" conv=fsync status=none
-done
-chordfs restore /again/removed
+while store "plain$count" 2>/dev/null; do count=$((count + 1)); done
+must_fail "a further write" store plain
+chordfs restore /small/removed
+fails_saying 'in the trash' chordfs restore /plain-removed
 rm "$d"/*/filler
 finish
