@@ -130,6 +130,10 @@ awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes conte
   auto storing = deleter_.store_unless_deleted({table_in(put), put.block(), shard}, std::move(part), priority);
   if (priority == Priority::user) {
     CO_TRY_VOID(co_await tables_.under_epoch(table_in(put), std::move(storing)));
+    // The node may have been evicted while its disk hung, and then no comparison has waited for this put.
+    if (const auto& newest = tables_.known(table_in(put));
+        newest && std::ranges::count(newest->row_of(put.block()).listed(), peers_.self_in(*newest)) == 0)
+      surveyor_.survey_soon(table_in(put));
   } else {
     // No acknowledgement rests on a conversion, so comparisons need not wait while it yields to users.
     CO_TRY_VOID(co_await std::move(storing));
