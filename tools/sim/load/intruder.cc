@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 #include <google/protobuf/descriptor.h>
 
-#include "proto/wire/request_words.h"
+#include "proto/wire/requests/request_words.h"
 
 namespace chordfs {
 

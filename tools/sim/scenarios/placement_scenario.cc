@@ -32,7 +32,9 @@ class PlacementScenario {
   ScenarioReport run() {
     for (auto& visitor : visitors_) visitor = std::make_unique<Visitor>(ring_);
     if (codes_) administrator_ = std::make_unique<Visitor>(ring_);
-    if (ring_.options().level == kLevelCurrent && Rng::derived(ring_.options().seed, "class").chance(0.4)) add_class();
+    if (supports(ring_.options().level, feature::kStorageClasses) &&
+        Rng::derived(ring_.options().seed, "class").chance(0.4))
+      add_class();
     visitors_[0]->run([this](FileSystem& files) -> awaitable<void> {
       for (std::size_t i = 0; i < kLiveBlocksMax; ++i) co_await store(files.client());
     });

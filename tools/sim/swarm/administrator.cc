@@ -349,8 +349,11 @@ awaitable<Result<void>> Administrator::audit_snapshot(Snapshot snapshot) {
   }));
   CO_TRY_VOID(co_await audit(run_.model, mount, top.ino(), snapshot.taken));
   co_return co_await with_client([&](RingClient& client) -> awaitable<Result<void>> {
-    CO_TRY(const auto wrong, co_await check_diff(client, run_.top, rng_.next()));
-    if (!wrong.empty()) ring_.violation(wrong);
+    const auto wrong = co_await check_diff(client, run_.top, rng_.next());
+    // A scheduled snapshot may name blocks that were lost with the majority.
+    if (wrong.code() == Errc::corrupt && run_.model.was_recovered()) co_return Result<void>();
+    CO_TRY_VOID(wrong);
+    if (!wrong->empty()) ring_.violation(*wrong);
     co_return Result<void>();
   });
 }
@@ -379,6 +382,7 @@ awaitable<Result<void>> Administrator::verify(Ring ring) {
     CO_TRY(const auto report, co_await fsck::check_ring(client, {.depth = depth}));
     for (const auto& finding : report.findings) {
       if (finding.kind == fsck::Finding::Kind::records_differ && run_.rotten_until[finding.arc] > begun) continue;
+      if (finding.kind == fsck::Finding::Kind::block_lost && run_.only_replicas_failed_until > begun) continue;
       const auto severity = fsck::severity_of(finding.kind);
       if (severity == fsck::Severity::damaged)
         ring_.violation("W10: verify finds: " + fsck::describe(finding));

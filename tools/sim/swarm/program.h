@@ -42,6 +42,8 @@ struct Run {
   std::uint64_t calls_ok = 0, calls_failed = 0;
   /// Until then a replica of each arc had injected damage, which `verify` rightly reports.
   std::map<ArcNumber, Moment> rotten_until = {};
+  /// Until then a disk with the only replicas of blocks counted as failed, which it reports too.
+  Moment only_replicas_failed_until = 0;
 };
 
 /// A mount, and what the kernel has reported of it.

@@ -39,13 +39,15 @@ void Classes::power_off() {
 }
 
 awaitable<Result<void>> Classes::in_command(Work work, Duration killed_after) {
+  // The only address may be that of another ring for now.
+  if (ring_.endpoints().empty()) co_return Result<void>();
   auto& command = commands_.emplace_back(ring_, MountOptions{.name = "class", .timeout = administrator_.timeout()});
-  if (killed_after > 0s) ring_.world().after(killed_after, [&command] { command.power_off(); });
+  if (killed_after > 0s && may_kill()) ring_.world().after(killed_after, [&command] { command.power_off(); });
   const auto done = co_await command.call(
       [&](FileSystem& files, CallNumber) { return work(dynamic_cast<RingClient&>(files.client()), files); });
-  const bool was_killed = command.has_ended();
-  command.power_off();
-  co_return was_killed ? Result<void>() : done;
+  if (command.has_ended()) co_return Result<void>();
+  std::ignore = co_await command.unmount();
+  co_return done;
 }
 
 awaitable<Result<void>> Classes::prepare() {
@@ -173,8 +175,9 @@ awaitable<Result<void>> Classes::set_and_apply(Ino dir) {
   co_return co_await apply({.dir = run_.top, .path = "/top", .ignores_health = rng_.chance(0.3)});
 }
 
-/// A walk waits for as long as its class is degraded, so none is left to run for ever.
+/// A walk waits for as long as its class is degraded, so only one that will be killed may do that.
 awaitable<Result<void>> Classes::apply(cli::ApplyRequest request) {
+  request.ignores_health = request.ignores_health || !may_kill();
   co_return co_await in_command(
       [&](RingClient& client, FileSystem& files) -> awaitable<Result<void>> {
         CO_TRY_VOID(co_await cli::apply_classes(client, files, request));

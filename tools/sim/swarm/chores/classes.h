@@ -31,6 +31,8 @@ class Classes {
  private:
   using Work = std::function<awaitable<Result<void>>(RingClient&, FileSystem&)>;
 
+  /// Others wait for the leases of a dead process, and W12 allows no such second fault.
+  bool may_kill() const { return run_.config.faults != FaultMode::one_down; }
   awaitable<void> work();
   awaitable<Result<void>> step();
   /// Runs the work in a new process. Unless `killed_after` is zero, that dies then, and its errors do not count.

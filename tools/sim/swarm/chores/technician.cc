@@ -165,12 +165,15 @@ awaitable<void> Technician::sicken_data_disk(Index node, VolumeState state) {
   if (disk.state_of(path) != VolumeState::mounted) co_return;
   disk.set_state(path, state);
   const bool times_out = state == VolumeState::hung && rng_.chance(0.25);
+  const bool has_only_replicas = times_out && std::min(ring_.options().replicas, ring_.replicas_set_min()) == 1;
+  if (has_only_replicas) run_.only_replicas_failed_until = kNever;
   co_await pause(rng_.between(500ms, 8s) + (times_out ? BlockDisk::kRequestTimeout : 0s));
   if (times_out && disk.state_of(path) == state && rng_.chance(0.5)) {
     disk.set_state(path, state = VolumeState::read_only);
     co_await pause(8s);
   }
   if (disk.state_of(path) == state) disk.set_state(path, VolumeState::mounted);
+  if (has_only_replicas) run_.only_replicas_failed_until = run_.model.now();
 }
 
 std::string Technician::disk_not_recovered() const {
