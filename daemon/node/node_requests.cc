@@ -11,11 +11,11 @@
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 #include "proto/state/defects.h"
-#include "proto/wire/led_arc.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/replica_role.h"
-#include "proto/wire/request_words.h"
+#include "proto/wire/requests/led_arc.h"
+#include "proto/wire/requests/request_words.h"
 #include "proto/wire/times.h"
 #include "proto/wire/work.h"
 

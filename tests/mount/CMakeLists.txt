@@ -45,7 +45,7 @@ set(lived_in across_mounts append append_whole coherence fallocate fio git locks
   restore rsync sqlite two_mounts vim every_step kill_one many_entries snapshots_postgres split still_referred backups
   sharing)
 
-set(folders posix coherence apps crashes membership space security commands containers mirrors)
+set(folders posix coherence apps crashes membership space security commands containers mirrors classes)
 foreach(test ${long} ${short})
   set(script ${test})
   set(arguments)

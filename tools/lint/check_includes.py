@@ -50,7 +50,7 @@ LIBRARIES |= {"chordfs_startup": "daemon/main", "chordfs_sim": "tools"}
 # include all of them. The folders may include only those of these files that the set names.
 FLOORS = {
     "proto/base": (["text", "process"], {"result.h", "runtime.h", "task.h"}),
-    "proto/wire": (["posix"], {"limits.h", "tree.pb.h"}),
+    "proto/wire": (["posix", "requests"], {"limits.h", "rpc.pb.h", "table_id.h", "tree.pb.h"}),
     "proto/rpc": (["os", "stream", "tcp", "health"], {"endpoint.h", "transport.h"}),
     "proto/tree": (["records", "data", "names", "lifetime", "admin", "steps"], set()),
     "daemon/store": (["files", "records", "blocks", "upkeep"], {"disk.h", "file_name.h", "pending_requests.h", "volume.h"}),
@@ -58,8 +58,8 @@ FLOORS = {
     "daemon/node": (["shared", "placement", "planner", "cluster", "blocks", "auth", "sessions", "transactions", "background",
                      "snapshots", "metadata"], set()),
     "fuse/mount": (["startup", "disk_cache", "caller", "kernel", "page_cache", "restart", "serve"], set()),
-    "tools/cli": (["output", "frame", "files", "reports", "inspect", "access", "admin", "retention", "volumes", "mirror"],
-                  set()),
+    "tools/cli": (["output", "frame", "files", "reports", "inspect", "access", "admin", "retention", "classes", "volumes",
+                   "mirror"], set()),
     "tools/csi": (["protocol", "mounter", "node", "controller", "cluster"], set()),
     "fuse/fs": (["handoff", "cache", "core", "data", "locks", "entries"], {"calls.h", "ino.h", "interruption.h", "loss.h"}),
     "tools/sim": (["world", "rings", "load", "swarm", "failover", "scenarios", "explorer", "experiments"], set()),

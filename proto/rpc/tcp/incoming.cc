@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "proto/rpc/tcp/local_drops.h"
-#include "proto/wire/led_arc.h"
+#include "proto/wire/requests/led_arc.h"
 
 namespace chordfs {
 

@@ -8,7 +8,7 @@
 #include "proto/base/text/printable.h"
 #include "proto/rpc/tcp/local_drops.h"
 #include "proto/rpc/tcp/send_queue.h"
-#include "proto/wire/request_words.h"
+#include "proto/wire/requests/request_words.h"
 
 namespace chordfs {
 

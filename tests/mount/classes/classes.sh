@@ -70,7 +70,7 @@ is "what the data survives" "$(status "j['data_survives']")" 1
 stored_is_exported() { [ "$(metric 'chordfs_ring_class_stored_bytes{class="fast"}' a b c)" -eq $((72 << 20)) ]; }
 wait_until "the metrics have the class" 120 stored_is_exported
 size_mib() { df --output=size -B1M "$m/$1" | tail -n 1; }
-[ "$(size_mib db)" -le 512 ] && [ "$(size_mib archive)" -gt 1024 ] || fail "df shows $(size_mib db) and $(size_mib archive) MiB"
+(($(size_mib db) <= 512 && $(size_mib archive) > 1024)) || fail "df shows $(size_mib db) and $(size_mib archive) MiB"
 
 step "a node that keeps its blocks, but has no disk for new ones, is no spare"
 chordfs disk tag "$(peer c)" "$d/c.disk-ssd" other --force

@@ -1,4 +1,4 @@
-#include "proto/wire/led_arc.h"
+#include "proto/wire/requests/led_arc.h"
 
 #include "proto/wire/table_id.h"
 

@@ -1,4 +1,4 @@
-#include "proto/wire/request_words.h"
+#include "proto/wire/requests/request_words.h"
 
 #include <fmt/format.h>
 #include <google/protobuf/descriptor.h>
