@@ -41,8 +41,11 @@ void Findings::add(const PlacementTable& table, NodeIndex self, const BucketComp
   const auto margin = block.margin();
   const bool is_gone = margin < 0 && comparison.is_lost(block);
   // A lost block needs no node, so it must not keep any from stopping.
-  if (is_coded && !is_gone && !block.lacking(table, block.wanted_layout(table)).empty())
+  if (is_coded && !is_gone && !block.lacking(table, block.wanted_layout(table)).empty()) {
     add_margin(block.bucket, margin);
+    // Without a code, only the nodes that have the block hear of the end of its conversion.
+    is_outdated = is_outdated || !table.layout.is_coded();
+  }
   is_at_risk = is_at_risk || (is_coded && is_gone);
   if (margin < 0) {
     // A node that has lost its shard counts the block, because the others may have no reason to survey.
