@@ -140,6 +140,10 @@ bool Failures::is_allowed(const Loss& loss) {
   const auto* outage = incidents_.outage(mount, now);
   const auto* silence = incidents_.silence(mount);
   const bool is_raced = std::ranges::any_of(inodes, [this](Ino one) { return !model_.knows(one); });
+  // A replay reports every refusal as a conflict.
+  if (cause == LossCause::conflict && why.context.ends_with("the block was deleted") &&
+      excuse(incidents_.find(Cause::blocks_dropped, kAnyMount, now), clause::kConflict, ino))
+    return true;
   if (cause == LossCause::conflict)
     // A real conflict may come out late, because its commit waits for a recall or for the timeout of an attempt.
     return (model_.changes().have_conflict(mount, inodes) &&
