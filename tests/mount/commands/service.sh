@@ -71,6 +71,8 @@ diff "$work/installed" - <<'END' || fail "other files are installed"
 ./bin/chordfs-mount
 ./bin/chordfs-node
 ./etc/chordfs/node.toml
+./lib/systemd/system/chordfs-ageing.service
+./lib/systemd/system/chordfs-ageing.timer
 ./lib/systemd/system/chordfs-mirror.service
 ./lib/systemd/system/chordfs-node.service
 ./lib/systemd/system/chordfs-volume-plugin.service
