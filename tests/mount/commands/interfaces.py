@@ -20,7 +20,7 @@ REPORTS = [
     "explain /data/large", "locate /data/large", f"files {PEER}", f"fingers {PEER}",
 ]
 HEALTH_REPORTS = "status", "verify", "can-stop"
-BACKLOG = re.compile(r'"(bytes_left|repair_bytes|rebalance_bytes|convert_bytes)": ?[1-9]')
+BACKLOG = re.compile(r'"(bytes_left|repair_bytes|rebalance_bytes|convert_bytes)": ?[1-9]|"seconds_left": ?[0-9]')
 
 
 def run(program, *arguments):

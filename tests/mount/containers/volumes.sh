@@ -36,7 +36,6 @@ fails_saying "no class 'fast'" podman_on 1 volume create --driver chordfs -o cla
 chordfs class create fast --via "$(peer a)"
 podman_on 1 volume create --driver chordfs -o size=10M -o mode=1777 -o class=fast data >/dev/null
 is "the volume's class" "$(chordfs class get /volumes/data --via "$(peer a)" --json | field "j['class']")" fast
-fails_saying "another class" podman_on 2 volume create --driver chordfs -o class=default data
 podman_on 2 volume create --driver chordfs data >/dev/null
 is "the volume on the second host" "$(container 2 'stat -c %a /data; df -k --output=size /data | tail -n 1 | tr -d " "' --rm)" $'1777\n10240'
 fails_saying 'quota exceeded' container 1 'dd if=/dev/zero of=/data/large bs=1M count=11' --rm
@@ -84,8 +83,8 @@ on_host 1 test -s "$volumes/data/log" || fail "the trash does not have the volum
 step "a volume that another host uses is not removed"
 
 # These are requests of Docker, which docker.sh runs itself.
-ask() {  # ask HOST METHOD VOLUME prints the plugin's answer.
-  local body="{\"Name\":\"$3\",\"ID\":\"c0ffee\"}"
+ask() {  # ask HOST METHOD VOLUME [OPTIONS] prints the plugin's answer.
+  local body="{\"Name\":\"$3\",\"ID\":\"c0ffee\",\"Opts\":{${4-}}}"
   printf 'POST /VolumeDriver.%s HTTP/1.1\r\nContent-Length: %d\r\n\r\n%s' "$2" ${#body} "$body" |
     socat -t 300 - "UNIX-CONNECT:$work/podman$1/plugin.sock" | tail -n 1
 }
@@ -93,6 +92,10 @@ for method in Create Mount Mount Unmount; do ask 1 $method copied >/dev/null; do
 ask 2 Remove copied | contains 'a container on host1' || fail "the end of docker cp has ended the container's use"
 is "the last Unmount, and the removal" "$(ask 1 Unmount copied) $(ask 2 Remove copied)" '{} {}'
 step "uses with one mount ID are counted"
+
+is "a repeated Create" "$(for host in 1 2; do ask $host Create quick '"class":"fast"'; echo; done | xargs)" '{} {}'
+ask 2 Create quick '"class":"default"' | contains 'another class' || fail "a volume passes for one of another class"
+ask 1 Remove quick >/dev/null
 
 podman_on 2 volume create --driver chordfs unused >/dev/null
 podman_on 2 volume prune --force >/dev/null
