@@ -36,6 +36,13 @@ int margin_of(const Copies& copies) {
   }
   return margin;
 }
+
+/// `chordfs leave --force` does not wait for a node to take the leaver's vote.
+bool is_leave_forced(RingWorld& ring) {
+  for (RingWorld::Index i = 0; i < ring.node_count(); ++i)
+    if (!ring.gone(i) && ring.disk(i).visible()->get(keys::node("leave")).value_or("").contains("forced")) return true;
+  return false;
+}
 }  // namespace
 
 BlockOracle::BlockOracle(RingWorld& ring, Model& model) : ring_(ring), model_(model), arcs_(ring.map().count()) {
@@ -209,7 +216,7 @@ void BlockOracle::look_at_leaders() {
       if (!raft.view_committed() || std::exchange(arc.view_index, raft.view_index()) == raft.view_index()) continue;
       const auto voters = raft.view().voters.size(), before = std::exchange(arc.voters, voters);
       if (voters < before && std::cmp_less(voters, ring_.replicas_set_min()) &&
-          std::cmp_less(voters, ring_.options().replicas) && !is_suspended_)
+          std::cmp_less(voters, ring_.options().replicas) && !is_suspended_ && !is_leave_forced(ring_))
         ring_.violation(fmt::format("W8: arc {} goes from {} voters to {}", number, before, raft.view().text()));
     }
   }
