@@ -15,6 +15,7 @@ wait_whole a
 same_figures() { whole a && web figures "$(port_of a)" "$work/log/status"; }
 # A node may hand an arc over between the two questions.
 wait_until "the page says what chordfs status says: $(tail -n 1 "$work/log/web" 2>/dev/null)" 10 same_figures
+chordfs class create fast --via "$(peer a)"
 # Only one node exports the metrics of the whole ring, and on a busy machine not at the first scrape.
 wait_until "the metrics of the alerts and the dashboard exist" 60 \
   web names "$(port_of a),$(port_of b),$(port_of c)" "$root"/packaging/monitoring/*
