@@ -1,5 +1,4 @@
 add_subdirectory(raft)
-add_subdirectory(copies)
 
 chordfs_protoc(arc generated)
 
@@ -10,4 +9,4 @@ chordfs_library(chordfs_arc
     membership/seeker.cc membership/view_changer.cc
     news/condition_news.cc news/news_log.cc news/node_news.cc
     ${generated}
-  DEPENDS chordfs_copies chordfs_raft chordfs_rpc chordfs_store)
+  DEPENDS chordfs_block_store chordfs_raft chordfs_rpc chordfs_store)

@@ -15,8 +15,6 @@
 namespace chordfs {
 
 namespace {
-/// The put of a block does not wait for a node that has said nothing for so long.
-constexpr Duration kHeardLately = 1s;
 constexpr Duration kRoomPause = 100ms, kRoomPatience = 5s;
 
 template <class M>
@@ -65,17 +63,10 @@ Arcs::Arcs(Runtime& runtime, PeerHealth& health, Disk& disk, BlockStore& blocks,
                   .damaged = std::bind_front(&Arcs::mark_damaged, this),
                   .fatal = hooks_.fatal,
                   .has_space = [this] { return blocks_.disks().first().last_space().room <= Room::copies; }}),
-      copies_(runtime, blocks,
-              {.call =
-                   [this](wire::Peer to, Request request, Duration timeout) {
-                     return hooks_.call(messenger_.now(std::move(to)), std::move(request), timeout);
-                   },
-               .members = [this](ArcNumber arc) { return members_of(arc); },
-               .last_heard = [this](const Uuid& node) { return messenger_.last_heard(node); },
-               .custody = hooks_.custody}),
       seeker_(runtime, {.silent = [this] { return silent_members(); }, .find = hooks_.find}),
-      changer_(runtime, messenger_, copies_, options_.evict_after,
+      changer_(runtime, messenger_, options_.evict_after,
                {.arcs = [this] { return all(); },
+                .replica_blocks = hooks_.replica_blocks,
                 .check_membership = [this](const ArcPtr& arc) { check_membership(arc); },
                 .desired = hooks_.desired,
                 .room_of = [this](const Uuid& node) { return room_of(node); },
@@ -230,7 +221,7 @@ void Arcs::start() {
   started_at_ = runtime_.now();
   writer_.start();
   applier_.start();
-  copies_.start();
+  hooks_.replica_blocks().start();
   room_.start();
   tasks_.spawn("tick", tick());
   tasks_.spawn("drive", drive());
@@ -238,7 +229,7 @@ void Arcs::start() {
   seeker_.start();
   checker_.start(map_.count(), options_.compare_every);
   for (const auto& [number, arc] : arcs_) {
-    copies_.changed(number);
+    hooks_.replica_blocks().changed(number);
     if (!arc->raft) tasks_.spawn("hand back", retire(arc));
     if (arc->raft && staged_.contains(number)) snapshots_.resume(arc);
   }
@@ -250,7 +241,7 @@ awaitable<void> Arcs::stop() {
   co_await checker_.stop();
   co_await seeker_.stop();
   co_await changer_.stop();
-  co_await copies_.stop();
+  co_await hooks_.replica_blocks().stop();
   co_await room_.stop();
   co_await snapshots_.stop();
   co_await applier_.stop();
@@ -468,33 +459,9 @@ awaitable<Result<std::string>> Arcs::read_records(ArcPtr arc, std::string query)
   co_return std::move(looked->answer);
 }
 
-awaitable<Result<void>> Arcs::put_block(ArcNumber number, std::string block, Bytes contents, std::uint32_t crc) {
-  CO_TRY(auto arc, co_await begin(number, runtime_.now() + kAnswerWithin));
-  co_return co_await copies_.put(number, std::move(block), std::move(contents), crc);
-}
-
-awaitable<Result<void>> Arcs::drop_blocks(ArcNumber number, std::vector<std::string> blocks) {
-  CO_TRY(auto arc, co_await begin(number, runtime_.now() + kAnswerWithin));
-  co_return co_await copies_.drop(number, std::move(blocks), Copies::Drop::everywhere);
-}
-
-std::optional<Copies::Members> Arcs::members_of(ArcNumber number) const {
-  auto arc = find(number);
-  if (!arc || !arc->raft || arc->replacing) return std::nullopt;
-  const auto& raft = *arc->raft;
-  Copies::Members members{.view = raft.view(),
-                          .term = raft.term(),
-                          .view_index = raft.view_index(),
-                          .self = raft.self(),
-                          .leads = raft.leads(),
-                          .live = {self_}};
-  if (raft.leads())
-    for (const auto& member : members.view.everybody())
-      // To a leader that has just been elected all members seem live for a second. The messenger knows for longer which
-      // nodes are silent, so that a put does not wait for a dead one.
-      if (raft.live(member) && messenger_.last_heard(member.node) + kHeardLately >= runtime_.now())
-        members.live.insert(member.node);
-  return members;
+awaitable<Result<void>> Arcs::wait_until_ready(ArcNumber number) {
+  CO_TRY_VOID(co_await begin(number, runtime_.now() + kAnswerWithin));
+  co_return Result<void>();
 }
 
 }  // namespace chordfs

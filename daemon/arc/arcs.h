@@ -1,5 +1,5 @@
 #pragma once
-// Arcs: every arc this node has a part in: its replica, its records, its blocks. What is above (daemon/node) proposes
+// Arcs: every arc this node has a part in: its replica and its records. What is above (daemon/node) proposes
 // operations and reads; what comes from other nodes' Arcs arrives here through the node's one handler.
 //
 // Owner: the node. Thread: the Runtime's. create() or recover(), start(); stop() before destruction.
@@ -18,7 +18,6 @@
 #include "daemon/arc/arc.h"
 #include "daemon/arc/arc.pb.h"
 #include "daemon/arc/consistency_checker.h"
-#include "daemon/arc/copies/copies.h"
 #include "daemon/arc/log_writer.h"
 #include "daemon/arc/membership/seeker.h"
 #include "daemon/arc/membership/view_changer.h"
@@ -27,6 +26,7 @@
 #include "daemon/arc/news/news_log.h"
 #include "daemon/arc/news/node_news.h"
 #include "daemon/arc/quiescence.h"
+#include "daemon/arc/replica_blocks.h"
 #include "daemon/arc/room_watch.h"
 #include "daemon/arc/snapshots.h"
 #include "daemon/arc/stall_watch.h"
@@ -67,9 +67,7 @@ class Arcs {
     std::function<void(ArcNumber)> answer_lost;
     /// A node was lost, and others have made the copies that it shared with this one.
     std::function<void(const Uuid&, const Endpoint&, Duration silent_for)> lost;
-    std::function<BlockCustody(ArcNumber)> custody;
-    /// Returns true if arcs may have placement tables, which then decide when this node's blocks go.
-    std::function<bool()> may_have_tables;
+    std::function<ReplicaBlocks&()> replica_blocks;
     /// Returns true if all nodes have feature::kCrossChecks.
     std::function<bool()> can_cross_check = [] { return false; };
     /// The disk failed for good: the node must stop.
@@ -110,6 +108,7 @@ class Arcs {
   /// A slow node leads no arc that another can lead.
   void set_slow(bool is_slow);
 
+  const Uuid& self() const { return self_; }
   ArcPtr find(ArcNumber arc) const;
   bool leads(ArcNumber arc) const;
   /// The answer of a node that does not lead the arc.
@@ -155,11 +154,14 @@ class Arcs {
   void hurry(const ArcPtr& arc) { touch(arc); }
   /// The arc's Raft needs heartbeats, also if it was quiesced.
   void wake(const ArcPtr& arc) { quiescence_.wake(*arc); }
-  /// Blocks; put and drop at the leader only.
-  Copies& copies() { return copies_; }
-  const Copies& copies() const { return copies_; }
-  awaitable<Result<void>> put_block(ArcNumber arc, std::string block, Bytes contents, std::uint32_t crc);
-  awaitable<Result<void>> drop_blocks(ArcNumber arc, std::vector<std::string> blocks);
+  /// Waits a moment for an arc that this node leads to be ready.
+  awaitable<Result<void>> wait_until_ready(ArcNumber arc);
+  /// Asks the arc's leader for the committed view and its index.
+  awaitable<std::optional<std::pair<ArcView, std::uint64_t>>> ask_view(ArcNumber arc);
+  /// Calls the node at the address that it has given last.
+  awaitable<Result<Reply>> call_node(wire::Peer to, Request request, Duration timeout) const {
+    return hooks_.call(latest_address(std::move(to)), std::move(request), timeout);
+  }
 
   /// An arc led here may grow: most members have room for that, and this disk also for data, which is refused first.
   bool has_room(ArcNumber arc) const;
@@ -201,7 +203,6 @@ class Arcs {
   awaitable<Result<void>> recover_arc(ArcNumber arc);
   /// Waits until this node is ready to serve an arc that it leads.
   awaitable<Result<ArcPtr>> begin(ArcNumber arc, Time until);
-  std::optional<Copies::Members> members_of(ArcNumber arc) const;
   /// The log waits for room.
   bool is_full() const { return writer_.full() || applier_.full(); }
   /// What the node's disk has room for, as far as it matters for the log: growth, upkeep or none.
@@ -243,12 +244,9 @@ class Arcs {
   awaitable<Result<void>> erase(ArcPtr arc, disk::ArcReplica replica, bool anew);
   awaitable<void> retire(ArcPtr arc);
   void retire_late_blocks(const ArcPtr& arc);
-  awaitable<Result<void>> erase_blocks(ArcNumber arc);
   awaitable<Result<void>> hash_blocks(wire::ArcHashRequest request, wire::ArcHash& hash);
-  std::uint64_t bytes_left_at(const Arc& arc, const Replica& member) const;
   awaitable<void> ask_if_member(ArcPtr arc);
   void check_membership(const ArcPtr& arc);
-  awaitable<std::optional<std::pair<ArcView, std::uint64_t>>> ask_view(ArcNumber arc);
   /// Members that should have said something lately, and have not.
   std::set<Uuid> silent_members() const;
   void note_unheard_followers(const Raft& raft);
@@ -272,7 +270,6 @@ class Arcs {
   LogWriter writer_;
   Applier applier_;
   Snapshots snapshots_;
-  Copies copies_;
   Seeker seeker_;
   ViewChanger changer_;
   ConsistencyChecker checker_;

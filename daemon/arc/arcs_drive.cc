@@ -141,7 +141,7 @@ void Arcs::flush(const ArcPtr& arc) {
   if (seen != arc->seen || raft.term() != arc->seen_term) {
     arc->seen_term = raft.term();
     arc->seen = seen;
-    if (raft.leader()) copies_.changed(arc->number);
+    if (raft.leader()) hooks_.replica_blocks().changed(arc->number);
   }
 }
 

@@ -23,7 +23,6 @@ namespace chordfs {
 namespace {
 constexpr Duration kAskEvery = 3s;
 constexpr Duration kAskTimeout = 1s;
-constexpr Duration kRetirePause = 1s;
 constexpr int kSilenceTicks = 30;
 
 /// Only a leader and a candidate ask other members anything. For all others, pings tell who is down.
@@ -159,46 +158,18 @@ awaitable<void> Arcs::roll_back(ArcPtr arc) {
   arc->changed.notify_all();
 }
 
-/// Deletes the blocks of a removed replica, but first gives them to all members that lack them.
 awaitable<void> Arcs::retire(ArcPtr arc) {
   arc->retiring = true;
   const AtEnd retired([&] { arc->retiring = false; });
-  while (!arc->raft && !arc->replacing) {
-    if (blocks_.usage(arc->number).is_empty()) co_return;
-    if (hooks_.may_have_tables()) {
-      if (planted(Defect::retire_erases_blocks)) std::ignore = co_await erase_blocks(arc->number);
-      co_return;
-    }
-    if (auto view = co_await ask_view(arc->number); view && view->first.find(self_) == nullptr) {
-      auto back = co_await copies_.hand_back(arc->number, view->first);
-      if (back && *back && !arc->raft && !arc->replacing) {
-        std::ignore = co_await erase_blocks(arc->number);
-        co_return;
-      }
-    }
-    spdlog::debug("arc {}: this replica has not handed its blocks over to the other replicas yet", arc->number);
-    co_await runtime_.sleep(runtime_.jitter(kRetirePause));
-  }
+  co_await hooks_.replica_blocks().hand_over(arc);
 }
 
 /// A put that was under way when the replica was removed may end after retire() has, and erasing may have failed.
 void Arcs::retire_late_blocks(const ArcPtr& arc) {
-  if (arc->raft || arc->replacing || arc->retiring || hooks_.may_have_tables()) return;
-  if (!blocks_.usage(arc->number).is_empty()) tasks_.spawn("hand back", retire(arc));
+  if (!arc->raft && !arc->replacing && !arc->retiring && hooks_.replica_blocks().has_blocks(arc->number))
+    tasks_.spawn("hand back", retire(arc));
 }
 
-awaitable<Result<void>> Arcs::erase_blocks(ArcNumber number) {
-  for (const auto arc = find(number); arc && !arc->raft && !arc->replacing && !blocks_.usage(number).is_empty();) {
-    CO_TRY(auto page, co_await blocks_.list(number, ~Buckets()));
-    if (arc->raft || page.blocks.empty() || (hooks_.may_have_tables() && !planted(Defect::retire_erases_blocks))) break;
-    std::vector<std::string> ids;
-    for (auto& block : page.blocks) ids.push_back(std::move(block.name.id));
-    CO_TRY_VOID(co_await blocks_.erase(number, std::move(ids)));
-  }
-  co_return Result<void>();
-}
-
-/// Asks the arc's leader for the committed view and its index.
 awaitable<std::optional<std::pair<ArcView, std::uint64_t>>> Arcs::ask_view(ArcNumber number) {
   auto desired = co_await hooks_.desired(number, {});
   if (!desired) co_return std::nullopt;
@@ -321,13 +292,6 @@ void Arcs::add_work(wire::NodeWork& work) const {
   work.mutable_news()->Add(news_log_.lines().begin(), news_log_.lines().end());
 }
 
-std::uint64_t Arcs::bytes_left_at(const Arc& arc, const Replica& member) const {
-  const auto said = member.node == self_ ? copies_.bytes_left(arc.number) : copies_.bytes_left_at(arc.number, member);
-  const bool has_not_begun =
-      said == 0 && !arc.raft->view().votes(member) && !arc.complete.contains({member.node, member.generation});
-  return has_not_begun && hooks_.custody(arc.number) == BlockCustody::members ? blocks_.usage(arc.number).bytes : said;
-}
-
 void Arcs::add_status(wire::Status& status, ArcRange range) const {
   std::map<Uuid, Endpoint> silent;
   const auto nodes = silent_members();
@@ -369,8 +333,9 @@ void Arcs::add_status(wire::Status& status, ArcRange range) const {
       for (const auto& voter : raft.view().all_voters())
         *row.add_voters() = peer_of(voter, messenger_.address_of(voter));
     }
+    const auto& blocks = hooks_.replica_blocks();
     const bool counts_blocks = !planted(Defect::status_ignores_blocks);
-    row.set_lacks_blocks(counts_blocks && copies_.may_lack_blocks(arc->number));
+    row.set_lacks_blocks(counts_blocks && blocks.may_lack_blocks(arc->number));
     if (!raft.leads()) continue;
     for (const auto& member : raft.view().everybody()) {
       auto& one = *row.add_members();
@@ -384,9 +349,9 @@ void Arcs::add_status(wire::Status& status, ArcRange range) const {
       one.set_live(raft.live(member));
       const auto* known = raft.progress(member);
       one.set_matched(member.node == self_ ? raft.durable() : (known != nullptr ? known->match : 0));
-      one.set_lacks_blocks(counts_blocks && !copies_.owes_nothing(arc->number, member));
+      one.set_lacks_blocks(counts_blocks && !blocks.is_up_to_date(arc->number, member));
       one.set_complete(changer_.complete(arc, member) && !one.lacks_blocks());
-      one.set_bytes_left(bytes_left_at(*arc, member));
+      one.set_bytes_left(blocks.bytes_left_at(*arc, member));
     }
   }
 }

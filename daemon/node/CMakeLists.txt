@@ -13,7 +13,7 @@ chordfs_library(chordfs_node
     background/garbage.cc background/name_walk.cc background/outboxes.cc background/ring_level.cc
     background/sum_carrier.cc background/trash.cc
     blocks/adoption.cc blocks/block_finder.cc blocks/block_peers.cc blocks/block_requests.cc blocks/block_service.cc
-    blocks/block_writer.cc blocks/deleter.cc blocks/fetcher.cc blocks/findings.cc blocks/legacy_blocks.cc blocks/range_read.cc
+    blocks/block_writer.cc blocks/deleter.cc blocks/fetcher.cc blocks/findings.cc blocks/range_read.cc
     blocks/surveyor.cc blocks/table_cache.cc blocks/table_keeper.cc
     blocks/transfer_rules.cc
     cluster/eviction.cc cluster/identities.cc cluster/lost_nodes.cc cluster/roster_keeper.cc cluster/roster_watch.cc
@@ -26,5 +26,5 @@ chordfs_library(chordfs_node
     snapshots/change_filter.cc snapshots/cut_gate.cc snapshots/live_cuts.cc snapshots/pin_finder.cc
     snapshots/snapshot_taker.cc snapshots/trimmer.cc
     transactions/partition_repair.cc transactions/splitter.cc transactions/transactions.cc
-  DEPENDS chordfs_arc chordfs_client chordfs_order chordfs_overview chordfs_planner chordfs_ring chordfs_snapshots
-    chordfs_tree)
+  DEPENDS chordfs_arc chordfs_client chordfs_legacy chordfs_order chordfs_overview chordfs_planner chordfs_ring
+    chordfs_snapshots chordfs_tree)

@@ -328,8 +328,7 @@ void Node::make_layers() {
                       [this](const Uuid& node, const Endpoint& at, Duration silent_for) {
                         if (!block_service_->is_upgraded()) lost_.add(node, at, silent_for);
                       },
-                  .custody = [this](ArcNumber arc) { return block_service_->legacy().custody(arc); },
-                  .may_have_tables = [this] { return block_service_->is_upgraded(); },
+                  .replica_blocks = [this]() -> ReplicaBlocks& { return block_service_->legacy(); },
                   .can_cross_check = [this] { return supports(level_.level(), feature::kCrossChecks); },
                   .fatal = [this](Error error) { fail(std::move(error)); },
                   .is_in_maintenance = [this](const Uuid& node) { return roster_->is_in_maintenance(node); },

@@ -1,1 +1,1 @@
-chordfs_folders(ring store arc web node)
+chordfs_folders(ring store arc legacy web node)

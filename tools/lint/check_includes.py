@@ -18,7 +18,7 @@ PROTO = ["proto/base", "proto/id", "proto/wire", "proto/keys", "proto/rpc", "pro
          "proto/overview", "proto/fsck"]
 # Nodes replicate the tree's state machine, and mounts run it for their delegations.
 TREE = ["proto/state", "proto/tree", "proto/snapshots"]
-DAEMON = ["daemon/ring", "daemon/store", "daemon/arc", "daemon/web", "daemon/node", "daemon/main"]
+DAEMON = ["daemon/ring", "daemon/store", "daemon/arc", "daemon/legacy", "daemon/web", "daemon/node", "daemon/main"]
 FUSE = ["fuse/fs", "fuse/mount"]
 MAY_INCLUDE = {
     "proto/base": [],
@@ -36,8 +36,9 @@ MAY_INCLUDE = {
     "daemon/ring": PROTO,
     "daemon/store": PROTO + TREE[:1],
     "daemon/arc": PROTO + TREE[:1] + DAEMON[:2],
+    "daemon/legacy": PROTO + TREE[:1] + DAEMON[:3],
     "daemon/web": PROTO,
-    "daemon/node": PROTO + TREE + DAEMON[:3],
+    "daemon/node": PROTO + TREE + DAEMON[:4],
     "daemon/main": PROTO + TREE + DAEMON,
     "fuse/fs": PROTO + TREE,
     "fuse/mount": PROTO + ["fuse/fs"],
@@ -54,7 +55,7 @@ FLOORS = {
     "proto/rpc": (["os", "stream", "tcp", "health"], {"endpoint.h", "transport.h"}),
     "proto/tree": (["records", "data", "names", "lifetime", "admin", "steps"], set()),
     "daemon/store": (["files", "records", "blocks", "upkeep"], {"disk.h", "file_name.h", "pending_requests.h", "volume.h"}),
-    "daemon/arc": (["raft", "copies", "news", "membership"], {"arc.h", "messenger.h"}),
+    "daemon/arc": (["raft", "news", "membership"], {"arc.h", "messenger.h", "replica_blocks.h"}),
     "daemon/node": (["shared", "placement", "planner", "cluster", "blocks", "auth", "sessions", "transactions", "background",
                      "snapshots", "metadata"], set()),
     "fuse/mount": (["startup", "disk_cache", "caller", "kernel", "page_cache", "restart", "serve"], set()),

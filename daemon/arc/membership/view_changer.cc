@@ -31,11 +31,9 @@ constexpr Duration kOverloadedJoinCountsFor = 30s;
 constexpr Duration kSteadyBeforeLeading = 1500ms;
 }  // namespace
 
-ViewChanger::ViewChanger(Runtime& runtime, const Messenger& messenger, Copies& copies, Duration evict_after,
-                         Hooks hooks)
+ViewChanger::ViewChanger(Runtime& runtime, const Messenger& messenger, Duration evict_after, Hooks hooks)
     : runtime_(runtime),
       messenger_(messenger),
-      copies_(copies),
       evict_ticks_(static_cast<int>(evict_after / kRaftTick)),
       hooks_(std::move(hooks)),
       window_(kMovingArcsFirst),
@@ -145,7 +143,8 @@ bool ViewChanger::complete(const ArcPtr& arc, const Replica& member) const {
 }
 
 bool ViewChanger::whole(const ArcPtr& arc, const Replica& member) const {
-  return arc->complete.contains({member.node, member.generation}) && copies_.owes_nothing(arc->number, member);
+  return arc->complete.contains({member.node, member.generation}) &&
+         hooks_.replica_blocks().is_up_to_date(arc->number, member);
 }
 
 awaitable<void> ViewChanger::round(ArcPtr arc) {
@@ -285,7 +284,7 @@ bool ViewChanger::take(const ArcPtr& arc, ViewStep step) {
 
 awaitable<void> ViewChanger::make_whole(ArcPtr arc, Replica member, std::uint64_t term) {
   const AtEnd ended([&] { arc->completing = false; });
-  auto whole = co_await copies_.make_complete(arc->number, member);
+  auto whole = co_await hooks_.replica_blocks().make_complete(arc->number, member);
   if (!whole || !*whole) {
     spdlog::debug("arc {}: {} does not have all blocks yet: {}", arc->number, member.at.text(),
                   whole ? "new blocks were written during the copy" : whole.error().text());

@@ -9,9 +9,10 @@
 #include <vector>
 
 #include "daemon/arc/arc.h"
-#include "daemon/arc/copies/copies.h"
 #include "daemon/arc/membership/view_step.h"
 #include "daemon/arc/messenger.h"
+#include "daemon/arc/replica_blocks.h"
+#include "daemon/store/files/room.h"
 #include "proto/base/task.h"
 
 namespace chordfs {
@@ -27,6 +28,7 @@ class ViewChanger {
   struct Hooks {
     /// The arcs with a replica here.
     std::function<std::vector<ArcPtr>()> arcs;
+    std::function<ReplicaBlocks&()> replica_blocks;
     /// Called for arcs that this node does not lead: its replica may have been removed without having heard of it.
     std::function<void(const ArcPtr&)> check_membership;
     /// Asks the ring. `Replicas`: members that the leader still counts on. They are not taken for absent where the ring
@@ -43,7 +45,7 @@ class ViewChanger {
     std::function<bool()> is_overloaded;
   };
   /// `evict_after`: for how long a member may be silent before it is replaced.
-  ViewChanger(Runtime& runtime, const Messenger& messenger, Copies& copies, Duration evict_after, Hooks hooks);
+  ViewChanger(Runtime& runtime, const Messenger& messenger, Duration evict_after, Hooks hooks);
 
   void start();
   awaitable<void> stop();
@@ -77,7 +79,6 @@ class ViewChanger {
 
   Runtime& runtime_;
   const Messenger& messenger_;
-  Copies& copies_;
   const int evict_ticks_;
   const Hooks hooks_;
   std::uint64_t news_ = 0;

@@ -24,6 +24,12 @@ BlockService::BlockService(RingClient& client, Arcs& arcs, BlockStore& store, co
       settings_(settings),
       options_(std::move(options)),
       tables_(client, options_.is_upgraded, std::bind_front(&BlockService::table_changed, this)),
+      legacy_(runtime_, arcs, store,
+              {.custody = std::bind_front(&BlockService::custody, this),
+               .may_have_tables = [this] { return is_upgraded(); },
+               // A new leader's cached table may not list the nodes that have the blocks now.
+               .fetch_table =
+                   [this](ArcNumber arc) { return is_upgraded() ? tables_.fetch(arc) : tables_.at_least(arc, 0); }}),
       peers_(client, options_.self, options_.network),
       roster_(roster),
       table_keeper_(runtime_, arcs, tables_, roster_, peers_),
@@ -39,8 +45,14 @@ BlockService::BlockService(RingClient& client, Arcs& arcs, BlockStore& store, co
   store_.on_change([this](TableId id) {
     if (!id.is_among(tables_.arcs())) return;
     surveyor_.store_changed(id);
-    if (id.is_default() && legacy_.custody(id.arc()) == BlockCustody::members) legacy_.changed(id.arc());
+    if (id.is_default() && custody(id.arc()) == BlockCustody::members) legacy_.changed(id.arc());
   });
+}
+
+BlockCustody BlockService::custody(ArcNumber arc) const {
+  if (arc >= tables_.arcs()) return BlockCustody::unknown;
+  if (tables_.known(arc)) return BlockCustody::table;
+  return tables_.has_none(arc) ? BlockCustody::members : BlockCustody::unknown;
 }
 
 void BlockService::start() {
@@ -224,7 +236,7 @@ void BlockService::add_status(wire::Status& status, const wire::StatusRequest& r
   for (const auto& table : blocks.tables()) sent.insert(table_in(table));
   // A leader vouches for the blocks of an arc by its table, or by saying that the members keep them.
   for (auto& row : *status.mutable_arcs())
-    if (with_placement && !row.members().empty() && legacy_.custody(row.arc()) != BlockCustody::members &&
+    if (with_placement && !row.members().empty() && custody(row.arc()) != BlockCustody::members &&
         !sent.contains(row.arc()))
       row.set_lacks_blocks(true);
 }

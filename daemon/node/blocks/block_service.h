@@ -9,10 +9,10 @@
 #include <string>
 
 #include "daemon/arc/arcs.h"
+#include "daemon/legacy/legacy_blocks.h"
 #include "daemon/node/blocks/block_finder.h"
 #include "daemon/node/blocks/block_writer.h"
 #include "daemon/node/blocks/fetcher.h"
-#include "daemon/node/blocks/legacy_blocks.h"
 #include "daemon/node/blocks/table_keeper.h"
 #include "daemon/node/shared/settings_watch.h"
 #include "daemon/store/upkeep/disk_balancer.h"
@@ -89,6 +89,7 @@ class BlockService {
   void add_store_status(wire::BlockStatus& status) const;
   void count_nodes_on_disk();
   void start_placement();
+  BlockCustody custody(ArcNumber arc) const;
   void table_changed(TableId id, const TablePtr& before);
 
   Result<void> check(TableId id, std::string_view block) const;
@@ -122,7 +123,7 @@ class BlockService {
   ClassSet said_nearly_full_;
   ClassNumber classes_needed_ = 1;
   TableCache tables_;
-  LegacyBlocks legacy_{arcs_, tables_, options_.is_upgraded};
+  LegacyBlocks legacy_;
   BlockPeers peers_;
   RosterWatch& roster_;
   TableKeeper table_keeper_;

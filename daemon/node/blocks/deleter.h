@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "daemon/arc/copies/tombstones.h"
 #include "daemon/node/blocks/block_peers.h"
 #include "daemon/store/blocks/block_store.h"
+#include "daemon/store/blocks/tombstones.h"
 #include "proto/client/client.h"
 
 namespace chordfs {

@@ -15,8 +15,3 @@ chordfs_test(raft_sim_test
   LABEL sim asan
   FILTER -*Planted*:*by_hand)
 chordfs_test_entry(raft_planted_test PROGRAM raft_sim_test LABEL exhaustive FILTER *Planted*)
-
-chordfs_test(copies_test
-  SOURCES copies_test.cc copies_world.cc
-  DEPENDS chordfs_copies chordfs_sim chordfs_sim_disk
-  LABEL unit)

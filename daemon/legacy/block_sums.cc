@@ -1,4 +1,4 @@
-#include "daemon/arc/copies/block_sums.h"
+#include "daemon/legacy/block_sums.h"
 
 #include "proto/base/bytes.h"
 

@@ -1,16 +1,16 @@
 // Blocks on the members of one arc, through every fault that the simulated network and disks have.
 
-#include "daemon/arc/copies/copies.h"
+#include "daemon/legacy/replicator.h"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
 
-#include "daemon/arc/copies/block_sums.h"
+#include "daemon/legacy/block_sums.h"
 #include "daemon/store/upkeep/scrubber.h"
 #include "proto/client/client.h"
 #include "proto/state/defects.h"
-#include "tests/daemon/arc/copies_world.h"
+#include "tests/daemon/legacy/replicator_world.h"
 
 namespace chordfs::test {
 
@@ -19,9 +19,9 @@ constexpr int kGetBlock = wire::Request::kGetBlock;
 constexpr int kBlockSums = wire::Request::kBlockSums;
 }  // namespace
 
-class CopiesTest : public testing::Test {
+class ReplicatorTest : public testing::Test {
  protected:
-  static constexpr ArcNumber kArc = CopiesWorld::kArc;
+  static constexpr ArcNumber kArc = ReplicatorWorld::kArc;
 
   /// Nodes 0 … nodes - 1 run; the first `voters` of them vote, 0 leads.
   void begin(int nodes, int voters, std::uint64_t seed = 1) {
@@ -44,8 +44,8 @@ class CopiesTest : public testing::Test {
   };
   std::shared_ptr<Completing> complete(int learner) {
     auto completing = std::make_shared<Completing>();
-    it->world().spawn("complete", [](Copies& copies, int n, std::shared_ptr<Completing> to) -> awaitable<void> {
-      to->result = co_await copies.make_complete(kArc, CopiesWorld::replica(n));
+    it->world().spawn("complete", [](Replicator& copies, int n, std::shared_ptr<Completing> to) -> awaitable<void> {
+      to->result = co_await copies.make_complete(kArc, ReplicatorWorld::replica(n));
     }(it->copies(0), learner, completing));
     return completing;
   }
@@ -53,12 +53,12 @@ class CopiesTest : public testing::Test {
     return it->world().run_until([&] { return completing->result.has_value(); }, limit);
   }
 
-  std::optional<CopiesWorld> it;
+  std::optional<ReplicatorWorld> it;
 };
 
 // ---- Full disks ----
 
-TEST_F(CopiesTest, FullMemberDelaysNoPut) {
+TEST_F(ReplicatorTest, FullMemberDelaysNoPut) {
   begin(3, 3);
   it->disk(2).options().capacity_bytes = 1;
   auto before = it->world().now();
@@ -69,19 +69,19 @@ TEST_F(CopiesTest, FullMemberDelaysNoPut) {
   EXPECT_TRUE(it->wait_until_holds(2, 1));
 }
 
-TEST_F(CopiesTest, FullLeaderLetsTheOthersStore) {
+TEST_F(ReplicatorTest, FullLeaderLetsTheOthersStore) {
   begin(3, 3);
   it->disk(0).options().capacity_bytes = 1;
   auto before = it->world().now();
   ASSERT_TRUE(it->put(0, 1));
   EXPECT_LT(since(before), 100ms);
   EXPECT_FALSE(it->holds(0, 1));
-  EXPECT_EQ(it->get(0, 1), CopiesWorld::contents(1));
+  EXPECT_EQ(it->get(0, 1), ReplicatorWorld::contents(1));
   it->disk(0).options().capacity_bytes = SimDiskOptions().capacity_bytes;
   EXPECT_TRUE(it->wait_until_holds(0, 1));
 }
 
-TEST_F(CopiesTest, WithoutRoomAtAMajorityItIsRefusedAtOnceAndAskedAgainSoon) {
+TEST_F(ReplicatorTest, WithoutRoomAtAMajorityItIsRefusedAtOnceAndAskedAgainSoon) {
   begin(3, 3);
   for (int n : {0, 1}) it->disk(n).options().capacity_bytes = 1;
   auto before = it->world().now();
@@ -95,35 +95,35 @@ TEST_F(CopiesTest, WithoutRoomAtAMajorityItIsRefusedAtOnceAndAskedAgainSoon) {
   EXPECT_TRUE(it->put(0, 3));
 }
 
-TEST_F(CopiesTest, RemovedReplicaMayForgetWhatAMajorityHoldsIfTheRestIsFull) {
+TEST_F(ReplicatorTest, RemovedReplicaMayForgetWhatAMajorityHoldsIfTheRestIsFull) {
   begin(4, 3);
   for (int n : {0, 3}) it->place(n, 1);
   it->disk(2).options().capacity_bytes = 1;
-  auto handed = it->world().run(it->copies(3).hand_back(kArc, CopiesWorld::view(it->known)));
+  auto handed = it->world().run(it->copies(3).hand_back(kArc, ReplicatorWorld::view(it->known)));
   ASSERT_TRUE(handed) << handed.error().text();
   EXPECT_TRUE(*handed);
   EXPECT_TRUE(it->holds(1, 1));
   it->place(3, 2);
   it->disk(1).options().capacity_bytes = 1;
-  EXPECT_EQ(it->world().run(it->copies(3).hand_back(kArc, CopiesWorld::view(it->known))).code(), Errc::disk_full);
+  EXPECT_EQ(it->world().run(it->copies(3).hand_back(kArc, ReplicatorWorld::view(it->known))).code(), Errc::disk_full);
 }
 
 // ---- Put ----
 
-TEST_F(CopiesTest, PutIsOnEveryMemberAndNobodyElse) {
+TEST_F(ReplicatorTest, PutIsOnEveryMemberAndNobodyElse) {
   begin(4, 3);
   ASSERT_TRUE(it->put(0, 1));
   for (int n : {0, 1, 2}) EXPECT_TRUE(it->holds(n, 1)) << n;
   EXPECT_FALSE(it->holds(3, 1));
 }
 
-TEST_F(CopiesTest, PutIsForTheLeader) {
+TEST_F(ReplicatorTest, PutIsForTheLeader) {
   begin(3, 3);
   EXPECT_EQ(it->put(1, 1).code(), Errc::not_owner);
   EXPECT_EQ(holders(1, 3), 0);
 }
 
-TEST_F(CopiesTest, DeadMemberDelaysNoPut) {
+TEST_F(ReplicatorTest, DeadMemberDelaysNoPut) {
   begin(3, 3);
   it->host(2).crash();
   auto before = it->world().now();
@@ -133,7 +133,7 @@ TEST_F(CopiesTest, DeadMemberDelaysNoPut) {
   EXPECT_TRUE(it->wait_until_holds(2, 1));
 }
 
-TEST_F(CopiesTest, FrozenMemberDelaysAPutByLessThanTheClientsTimeout) {
+TEST_F(ReplicatorTest, FrozenMemberDelaysAPutByLessThanTheClientsTimeout) {
   begin(3, 3);
   it->host(2).pause();
   auto before = it->world().now();
@@ -143,7 +143,7 @@ TEST_F(CopiesTest, FrozenMemberDelaysAPutByLessThanTheClientsTimeout) {
   EXPECT_EQ(holders(1, 3), 2);
 }
 
-TEST_F(CopiesTest, MemberThatIsNotLiveDelaysNoPut) {
+TEST_F(ReplicatorTest, MemberThatIsNotLiveDelaysNoPut) {
   begin(3, 3);
   cut(0, 2);
   it->not_live = {2};
@@ -152,7 +152,7 @@ TEST_F(CopiesTest, MemberThatIsNotLiveDelaysNoPut) {
   EXPECT_LT(since(before), 100ms);
 }
 
-TEST_F(CopiesTest, WhoMissedAPutGetsItWithoutBeingToldOfAChange) {
+TEST_F(ReplicatorTest, WhoMissedAPutGetsItWithoutBeingToldOfAChange) {
   begin(3, 3);
   cut(0, 2);
   ASSERT_TRUE(it->put(0, 1));
@@ -162,7 +162,7 @@ TEST_F(CopiesTest, WhoMissedAPutGetsItWithoutBeingToldOfAChange) {
   EXPECT_TRUE(it->wait_until_holds(2, 1));
 }
 
-TEST_F(CopiesTest, WithoutAMajorityItIsUnknown) {
+TEST_F(ReplicatorTest, WithoutAMajorityItIsUnknown) {
   begin(3, 3);
   cut(0, 1);
   it->host(2).crash();
@@ -171,7 +171,7 @@ TEST_F(CopiesTest, WithoutAMajorityItIsUnknown) {
   EXPECT_LT(since(before), kPutTime + 100ms);
 }
 
-TEST_F(CopiesTest, DefectThatAcknowledgesEarlyIsSeen) {
+TEST_F(ReplicatorTest, DefectThatAcknowledgesEarlyIsSeen) {
   begin(3, 3);
   cut(0, 1);
   cut(0, 2);
@@ -181,7 +181,7 @@ TEST_F(CopiesTest, DefectThatAcknowledgesEarlyIsSeen) {
   EXPECT_EQ(holders(1, 3), 1);
 }
 
-TEST_F(CopiesTest, JointViewNeedsBothMajorities) {
+TEST_F(ReplicatorTest, JointViewNeedsBothMajorities) {
   begin(5, 3);
   it->known.voters = {0, 3, 4};
   it->known.old_voters = {0, 1, 2};
@@ -193,7 +193,7 @@ TEST_F(CopiesTest, JointViewNeedsBothMajorities) {
   EXPECT_TRUE(it->put(0, 1));
 }
 
-TEST_F(CopiesTest, OnlyWhoKnowsTheNewestViewMayAcknowledge) {
+TEST_F(ReplicatorTest, OnlyWhoKnowsTheNewestViewMayAcknowledge) {
   begin(3, 3);
   it->instead[1] = it->instead[2] = {.voters = {0, 1, 2}, .index = 2};
   EXPECT_EQ(it->put(0, 1).code(), Errc::timed_out);
@@ -203,14 +203,14 @@ TEST_F(CopiesTest, OnlyWhoKnowsTheNewestViewMayAcknowledge) {
   EXPECT_TRUE(it->put(0, 3));
 }
 
-TEST_F(CopiesTest, ViewThatComesWhileABlockIsStoredRefusesIt) {
+TEST_F(ReplicatorTest, ViewThatComesWhileABlockIsStoredRefusesIt) {
   begin(3, 3);
   for (int n : {1, 2}) it->disk(n).options().latency.put_file = 100ms;
   it->world().after(20ms, [&] { it->instead[1] = it->instead[2] = {.voters = {0, 1, 2}, .index = 2}; });
   EXPECT_EQ(it->put(0, 1).code(), Errc::timed_out);
 }
 
-TEST_F(CopiesTest, WhoJoinsTheViewDuringAPutHasItWhenItReturns) {
+TEST_F(ReplicatorTest, WhoJoinsTheViewDuringAPutHasItWhenItReturns) {
   begin(4, 3);
   for (int n : {0, 1, 2}) it->disk(n).options().latency.put_file = 100ms;
   it->world().after(20ms, [&] {
@@ -223,75 +223,76 @@ TEST_F(CopiesTest, WhoJoinsTheViewDuringAPutHasItWhenItReturns) {
 
 // ---- Get ----
 
-TEST_F(CopiesTest, MissingCopyIsReadElsewhereAndMended) {
+TEST_F(ReplicatorTest, MissingCopyIsReadElsewhereAndMended) {
   begin(3, 3);
   it->place(0, 1, 50'000);
-  EXPECT_EQ(it->get(2, 1), CopiesWorld::contents(1, 50'000));
+  EXPECT_EQ(it->get(2, 1), ReplicatorWorld::contents(1, 50'000));
   EXPECT_TRUE(it->wait_until_holds(2, 1, 1s));
 }
 
-TEST_F(CopiesTest, RangeOfAMissingCopyIsCutFromAnother) {
+TEST_F(ReplicatorTest, RangeOfAMissingCopyIsCutFromAnother) {
   begin(3, 3);
   it->place(0, 1);
-  const auto part = it->world().run(it->copies(2).get(kArc, CopiesWorld::id(1), 10, 20, Copies::Look::anywhere));
-  EXPECT_EQ(part.value().bytes.view(), CopiesWorld::contents(1).substr(10, 20));
+  const auto part =
+      it->world().run(it->copies(2).get(kArc, ReplicatorWorld::id(1), 10, 20, Replicator::Look::anywhere));
+  EXPECT_EQ(part.value().bytes.view(), ReplicatorWorld::contents(1).substr(10, 20));
 }
 
-TEST_F(CopiesTest, FlippedBitIsReadElsewhereAndMended) {
+TEST_F(ReplicatorTest, FlippedBitIsReadElsewhereAndMended) {
   begin(3, 3);
   ASSERT_TRUE(it->put(0, 1, 50'000));
-  ASSERT_TRUE(it->disk(0).flip_file(BlockName{kArc, CopiesWorld::id(1)}.file(), 20'000));
-  EXPECT_EQ(it->get(0, 1), CopiesWorld::contents(1, 50'000));
+  ASSERT_TRUE(it->disk(0).flip_file(BlockName{kArc, ReplicatorWorld::id(1)}.file(), 20'000));
+  EXPECT_EQ(it->get(0, 1), ReplicatorWorld::contents(1, 50'000));
   EXPECT_TRUE(it->wait_until_holds(0, 1, 1s));
-  EXPECT_EQ(it->get(0, 1, true), CopiesWorld::contents(1, 50'000));
+  EXPECT_EQ(it->get(0, 1, true), ReplicatorWorld::contents(1, 50'000));
 }
 
-TEST_F(CopiesTest, FlippedBitThatAnotherMemberMeetsIsMendedToo) {
+TEST_F(ReplicatorTest, FlippedBitThatAnotherMemberMeetsIsMendedToo) {
   begin(3, 3);
   ASSERT_TRUE(it->put(0, 1, 50'000));
-  ASSERT_TRUE(it->disk(1).flip_file(BlockName{kArc, CopiesWorld::id(1)}.file(), 20'000));
+  ASSERT_TRUE(it->disk(1).flip_file(BlockName{kArc, ReplicatorWorld::id(1)}.file(), 20'000));
   EXPECT_EQ(it->get(1, 1, true).code(), Errc::corrupt);
   EXPECT_TRUE(it->wait_until_holds(1, 1, 1s));
-  EXPECT_EQ(it->get(1, 1, true), CopiesWorld::contents(1, 50'000));
+  EXPECT_EQ(it->get(1, 1, true), ReplicatorWorld::contents(1, 50'000));
 }
 
-TEST_F(CopiesTest, BlockWithoutASoundCopyIsNotWaitedFor) {
+TEST_F(ReplicatorTest, BlockWithoutASoundCopyIsNotWaitedFor) {
   begin(3, 3);
   ASSERT_TRUE(it->put(0, 1, 50'000));
   for (int member : {0, 1, 2})
-    ASSERT_TRUE(it->disk(member).flip_file(BlockName{kArc, CopiesWorld::id(1)}.file(), 20'000));
+    ASSERT_TRUE(it->disk(member).flip_file(BlockName{kArc, ReplicatorWorld::id(1)}.file(), 20'000));
   EXPECT_EQ(it->get(0, 1).code(), Errc::corrupt) << "busy would be tried again";
   it->host(2).crash();
   EXPECT_EQ(it->get(0, 1).code(), Errc::busy) << "the third copy may be sound";
 }
 
-TEST_F(CopiesTest, SilentMemberDelaysAReadLittle) {
+TEST_F(ReplicatorTest, SilentMemberDelaysAReadLittle) {
   begin(3, 3);
   it->place(2, 1);
   it->host(1).pause();
   auto before = it->world().now();
-  EXPECT_EQ(it->get(0, 1), CopiesWorld::contents(1));
+  EXPECT_EQ(it->get(0, 1), ReplicatorWorld::contents(1));
   EXPECT_LT(since(before), 500ms);
 }
 
-TEST_F(CopiesTest, NoBlockIsSaidOnlyIfAllSaySo) {
+TEST_F(ReplicatorTest, NoBlockIsSaidOnlyIfAllSaySo) {
   begin(3, 3);
   EXPECT_EQ(it->get(0, 1).code(), Errc::no_block);
   it->host(2).crash();
   EXPECT_EQ(it->get(0, 1).code(), Errc::busy);
 }
 
-TEST_F(CopiesTest, WhoIsNoReplicaServesWhatItStillHas) {
+TEST_F(ReplicatorTest, WhoIsNoReplicaServesWhatItStillHas) {
   begin(4, 3);
   EXPECT_EQ(it->get(3, 1).code(), Errc::not_owner);
   it->place(3, 1);
-  EXPECT_EQ(it->get(3, 1), CopiesWorld::contents(1));
+  EXPECT_EQ(it->get(3, 1), ReplicatorWorld::contents(1));
 }
 
-TEST_F(CopiesTest, ScrubFindsAFlippedBitThatNobodyReads) {
+TEST_F(ReplicatorTest, ScrubFindsAFlippedBitThatNobodyReads) {
   begin(3, 3);
   for (int block = 0; block < 20; ++block) ASSERT_TRUE(it->put(0, block));
-  auto file = BlockName{kArc, CopiesWorld::id(7)}.file();
+  auto file = BlockName{kArc, ReplicatorWorld::id(7)}.file();
   auto sound = it->disk(1).file(file);
   ASSERT_TRUE(it->disk(1).flip_file(file, sound.size() - 1));
   EXPECT_TRUE(it->world().run_until([&] { return it->disk(1).file(file) == sound; }, 2 * kScrubTime));
@@ -299,7 +300,7 @@ TEST_F(CopiesTest, ScrubFindsAFlippedBitThatNobodyReads) {
 
 // ---- Drop ----
 
-TEST_F(CopiesTest, DropErasesEverywhere) {
+TEST_F(ReplicatorTest, DropErasesEverywhere) {
   begin(3, 3);
   for (int block : {1, 2, 3}) ASSERT_TRUE(it->put(0, block));
   ASSERT_TRUE(it->drop(0, {1, 2}));
@@ -308,13 +309,13 @@ TEST_F(CopiesTest, DropErasesEverywhere) {
   EXPECT_EQ(it->get(0, 1).code(), Errc::no_block);
 }
 
-TEST_F(CopiesTest, LateDuplicateDoesNotBringADroppedBlockBack) {
+TEST_F(ReplicatorTest, LateDuplicateDoesNotBringADroppedBlockBack) {
   begin(3, 3);
   ASSERT_TRUE(it->put(0, 1));
   ASSERT_TRUE(it->drop(0, {1}));
   ASSERT_TRUE(it->world().run_until([&] { return holders(1, 3) == 0; }, 1s));
   EXPECT_EQ(it->put(0, 1).code(), Errc::stale);
-  auto late = CopiesWorld::put_request(1);
+  auto late = ReplicatorWorld::put_request(1);
   late.header.mutable_put_block()->set_passed_on(true);
   late.header.mutable_put_block()->set_term(1);
   late.header.mutable_put_block()->set_view_index(1);
@@ -322,7 +323,7 @@ TEST_F(CopiesTest, LateDuplicateDoesNotBringADroppedBlockBack) {
   EXPECT_EQ(holders(1, 3), 0);
 }
 
-TEST_F(CopiesTest, WhoHasNotHeardOfADropGivesNothingBackAndIsToldByAnyMember) {
+TEST_F(ReplicatorTest, WhoHasNotHeardOfADropGivesNothingBackAndIsToldByAnyMember) {
   begin(3, 3);
   ASSERT_TRUE(it->put(0, 1));
   cut(0, 2);
@@ -335,7 +336,7 @@ TEST_F(CopiesTest, WhoHasNotHeardOfADropGivesNothingBackAndIsToldByAnyMember) {
 
 // ---- Comparing ----
 
-TEST_F(CopiesTest, ComparingFetchesNothingButTheDifference) {
+TEST_F(ReplicatorTest, ComparingFetchesNothingButTheDifference) {
   begin(3, 3);
   for (int block = 0; block < 200; ++block)
     for (int n : {0, 1, 2})
@@ -355,7 +356,7 @@ TEST_F(CopiesTest, ComparingFetchesNothingButTheDifference) {
   EXPECT_TRUE(it->wait_until_holds(0, 1000, kCompareEvery));
 }
 
-TEST_F(CopiesTest, VoterThatCannotReachAnotherTriesAgainUntilItCan) {
+TEST_F(ReplicatorTest, VoterThatCannotReachAnotherTriesAgainUntilItCan) {
   begin(3, 3);
   it->host(1).crash();
   it->place(0, 1);
@@ -366,7 +367,7 @@ TEST_F(CopiesTest, VoterThatCannotReachAnotherTriesAgainUntilItCan) {
   EXPECT_TRUE(it->wait_until_holds(2, 2, 60s));
 }
 
-TEST_F(CopiesTest, LearnerIsCompleteWhenItHasWhatAMajorityHas) {
+TEST_F(ReplicatorTest, LearnerIsCompleteWhenItHasWhatAMajorityHas) {
   begin(6, 5);
   it->known.learners = {5};
   it->known.index = 2;
@@ -380,12 +381,13 @@ TEST_F(CopiesTest, LearnerIsCompleteWhenItHasWhatAMajorityHas) {
   ASSERT_TRUE(*completing->result);
   EXPECT_TRUE(**completing->result);
   for (int block = 0; block < 30; ++block) EXPECT_TRUE(it->holds(5, block)) << block;
-  EXPECT_EQ(it->copies(0).bytes_left_at(kArc, CopiesWorld::replica(5)), 0U);
+  EXPECT_EQ(it->copies(0).bytes_left_at(kArc, ReplicatorWorld::replica(5)), 0U);
 }
 
-TEST_F(CopiesTest, VoterThatDoesNotKnowTheLearnerDoesNotCount) {
-  for (CopiesWorld::Known old : {CopiesWorld::Known{.voters = {0, 1, 2}},
-                                 CopiesWorld::Known{.voters = {0, 1, 2}, .learners = {3}, .index = 2, .term = 1}}) {
+TEST_F(ReplicatorTest, VoterThatDoesNotKnowTheLearnerDoesNotCount) {
+  for (ReplicatorWorld::Known old :
+       {ReplicatorWorld::Known{.voters = {0, 1, 2}},
+        ReplicatorWorld::Known{.voters = {0, 1, 2}, .learners = {3}, .index = 2, .term = 1}}) {
     begin(4, 3);
     it->known.learners = {3};
     it->known.index = 2;
@@ -399,14 +401,14 @@ TEST_F(CopiesTest, VoterThatDoesNotKnowTheLearnerDoesNotCount) {
   }
 }
 
-TEST_F(CopiesTest, PutThatMissedTheLearnerMakesItIncomplete) {
+TEST_F(ReplicatorTest, PutThatMissedTheLearnerMakesItIncomplete) {
   begin(4, 3);
   it->known.learners = {3};
   it->known.index = 2;
   for (int block = 0; block < 300; ++block) it->place(0, block, 20'000);
   Request refused;  // Node 3 is told that the block was dropped. So it refuses the put, and misses it.
   refused.header.mutable_drop_block()->set_table(kArc);
-  refused.header.mutable_drop_block()->add_blocks(CopiesWorld::id(999));
+  refused.header.mutable_drop_block()->add_blocks(ReplicatorWorld::id(999));
   refused.header.mutable_drop_block()->set_passed_on(true);
   ASSERT_TRUE(it->call(3, std::move(refused)));
   auto completing = complete(3);
@@ -419,16 +421,16 @@ TEST_F(CopiesTest, PutThatMissedTheLearnerMakesItIncomplete) {
   EXPECT_TRUE(again->result->value_or(false));
 }
 
-TEST_F(CopiesTest, LearnerThatMissedAPutGetsItOnceItVotes) {
+TEST_F(ReplicatorTest, LearnerThatMissedAPutGetsItOnceItVotes) {
   begin(4, 3);
   it->known.learners = {3};
   it->known.index = 2;
   auto completing = complete(3);
   ASSERT_TRUE(wait_for(completing));
-  EXPECT_TRUE(it->copies(0).owes_nothing(kArc, CopiesWorld::replica(3)));
+  EXPECT_TRUE(it->copies(0).owes_nothing(kArc, ReplicatorWorld::replica(3)));
   cut(0, 3);
   ASSERT_TRUE(it->put(0, 1));
-  EXPECT_FALSE(it->copies(0).owes_nothing(kArc, CopiesWorld::replica(3)));
+  EXPECT_FALSE(it->copies(0).owes_nothing(kArc, ReplicatorWorld::replica(3)));
   network().heal();
   it->known.learners = {};
   it->known.voters = {0, 1, 3};
@@ -436,11 +438,11 @@ TEST_F(CopiesTest, LearnerThatMissedAPutGetsItOnceItVotes) {
   it->copies(0).changed(kArc);
   EXPECT_TRUE(it->wait_until_holds(3, 1));
   it->world().run_for(1s);
-  EXPECT_TRUE(it->copies(0).owes_nothing(kArc, CopiesWorld::replica(3)));
+  EXPECT_TRUE(it->copies(0).owes_nothing(kArc, ReplicatorWorld::replica(3)));
 }
 
-TEST_F(CopiesTest, ChangeOfTheViewOrTermEndsCompleting) {
-  for (const auto counter : {&CopiesWorld::Known::index, &CopiesWorld::Known::term}) {
+TEST_F(ReplicatorTest, ChangeOfTheViewOrTermEndsCompleting) {
+  for (const auto counter : {&ReplicatorWorld::Known::index, &ReplicatorWorld::Known::term}) {
     begin(4, 3);
     it->known.learners = {3};
     it->host(1).pause();
@@ -453,7 +455,7 @@ TEST_F(CopiesTest, ChangeOfTheViewOrTermEndsCompleting) {
   }
 }
 
-TEST_F(CopiesTest, LearnerIsNotCompleteWithoutRoomForTheLeadersBlocks) {
+TEST_F(ReplicatorTest, LearnerIsNotCompleteWithoutRoomForTheLeadersBlocks) {
   begin(4, 3);
   it->known.learners = {3};
   it->place(0, 1);
@@ -465,7 +467,7 @@ TEST_F(CopiesTest, LearnerIsNotCompleteWithoutRoomForTheLeadersBlocks) {
   EXPECT_TRUE(it->holds(3, 1));
 }
 
-TEST_F(CopiesTest, VoterMayLackBlocksInANewTermAndWhileItIsFull) {
+TEST_F(ReplicatorTest, VoterMayLackBlocksInANewTermAndWhileItIsFull) {
   begin(3, 3);
   ++it->known.term;
   EXPECT_TRUE(it->copies(2).may_lack_blocks(kArc));
@@ -479,34 +481,34 @@ TEST_F(CopiesTest, VoterMayLackBlocksInANewTermAndWhileItIsFull) {
   EXPECT_TRUE(it->copies(2).may_lack_blocks(kArc));
 }
 
-TEST_F(CopiesTest, HandingBackSkipsADamagedBlockAndEndsForAMember) {
+TEST_F(ReplicatorTest, HandingBackSkipsADamagedBlockAndEndsForAMember) {
   begin(4, 3);
   for (int block : {1, 2}) it->place(3, block, 50'000);
-  ASSERT_TRUE(it->disk(3).flip_file(BlockName{kArc, CopiesWorld::id(1)}.file(), 20'000));
-  const auto members = CopiesWorld::view(it->known);
+  ASSERT_TRUE(it->disk(3).flip_file(BlockName{kArc, ReplicatorWorld::id(1)}.file(), 20'000));
+  const auto members = ReplicatorWorld::view(it->known);
   EXPECT_TRUE(it->world().run(it->copies(3).hand_back(kArc, members)).value_or(false));
   EXPECT_EQ(holders(2, 3), 3);
   it->known.learners = {3};
   EXPECT_FALSE(it->world().run(it->copies(3).hand_back(kArc, members)).value_or(true));
 }
 
-TEST_F(CopiesTest, RemovedReplicaHandsBackWhatMembersLack) {
+TEST_F(ReplicatorTest, RemovedReplicaHandsBackWhatMembersLack) {
   begin(4, 3);
   for (int block = 0; block < 50; ++block) it->place(3, block);
   for (int block = 0; block < 48; ++block)
     for (int n : {0, 1, 2}) it->place(n, block);
   it->place(1, 48);
   auto before = it->requests(wire::Request::kPutBlock);
-  auto handed = it->world().run(it->copies(3).hand_back(kArc, CopiesWorld::view(it->known)));
+  auto handed = it->world().run(it->copies(3).hand_back(kArc, ReplicatorWorld::view(it->known)));
   ASSERT_TRUE(handed) << handed.error().text();
   EXPECT_TRUE(*handed);
   EXPECT_EQ(holders(48, 3) + holders(49, 3), 6);
   EXPECT_EQ(it->requests(wire::Request::kPutBlock) - before, 5U);
   it->host(2).crash();
-  EXPECT_FALSE(it->world().run(it->copies(3).hand_back(kArc, CopiesWorld::view(it->known))));
+  EXPECT_FALSE(it->world().run(it->copies(3).hand_back(kArc, ReplicatorWorld::view(it->known))));
 }
 
-TEST_F(CopiesTest, ManyArcsAreComparedAFewAtOnce) {
+TEST_F(ReplicatorTest, ManyArcsAreComparedAFewAtOnce) {
   begin(3, 3);
   it->host(1).pause();
   it->host(2).pause();
@@ -519,7 +521,7 @@ TEST_F(CopiesTest, ManyArcsAreComparedAFewAtOnce) {
 
 // ---- Everything at once ----
 
-class CopiesChaos : public CopiesTest, public testing::WithParamInterface<std::uint64_t> {};
+class CopiesChaos : public ReplicatorTest, public testing::WithParamInterface<std::uint64_t> {};
 
 TEST_P(CopiesChaos, NothingAcknowledgedIsLostAndAllAgreeInTheEnd) {
   begin(3, 3, GetParam());
@@ -598,14 +600,14 @@ INSTANTIATE_TEST_SUITE_P(Seeds, CopiesChaos, testing::Range<std::uint64_t>(1, 31
 
 TEST(BlockSums, DependOnWhatIsHeldAndNotOnItsOrder) {
   constexpr int kBlocks = 100;
-  CopiesWorld world(2);
+  ReplicatorWorld world(2);
   world.start(0);
   world.start(1);
   for (int block = 0; block < kBlocks; ++block) {
     world.place(0, block);
     world.place(1, kBlocks - 1 - block);
   }
-  const auto sums_of = [&](int node) { return BlockSums(world.blocks(node), CopiesWorld::kArc); };
+  const auto sums_of = [&](int node) { return BlockSums(world.blocks(node), ReplicatorWorld::kArc); };
   wire::BlockSums sums;
   write(sums_of(0), sums);
   EXPECT_TRUE(differing(sums_of(1), sums)->empty());
@@ -614,7 +616,7 @@ TEST(BlockSums, DependOnWhatIsHeldAndNotOnItsOrder) {
   world.place(1, kBlocks);
   const auto buckets = *differing(sums_of(1), sums);
   EXPECT_EQ(std::set(buckets.begin(), buckets.end()),
-            (std::set{bucket_of(CopiesWorld::id(kBlocks + 1)), bucket_of(CopiesWorld::id(kBlocks))}));
+            (std::set{bucket_of(ReplicatorWorld::id(kBlocks + 1)), bucket_of(ReplicatorWorld::id(kBlocks))}));
   sums.mutable_sums()->RemoveLast();
   EXPECT_EQ(differing(sums_of(1), sums).code(), Errc::bad_message);
 }

@@ -1,4 +1,4 @@
-#include "daemon/arc/copies/copies.h"
+#include "daemon/legacy/replicator.h"
 
 #include <fmt/format.h>
 
@@ -20,7 +20,7 @@ Error not_leader(ArcNumber arc) {
 }  // namespace
 
 /// One block from a client on its way to all members.
-struct Copies::Put {
+struct Replicator::Put {
   ArcNumber arc;
   std::string block;
   Bytes contents;
@@ -63,7 +63,7 @@ struct Copies::Put {
   }
 };
 
-Copies::Copies(Runtime& runtime, BlockStore& blocks, Hooks hooks)
+Replicator::Replicator(Runtime& runtime, BlockStore& blocks, Hooks hooks)
     : runtime_(runtime),
       blocks_(blocks),
       hooks_(std::move(hooks)),
@@ -71,26 +71,26 @@ Copies::Copies(Runtime& runtime, BlockStore& blocks, Hooks hooks)
       transfers_(kTransfersAtOnce),
       tasks_(runtime) {}
 
-void Copies::start() {
+void Replicator::start() {
   tasks_.spawn("compare blocks", compare_when_due());
 }
 
-awaitable<void> Copies::stop() {
+awaitable<void> Replicator::stop() {
   tasks_.stop();
   co_await tasks_.join();
 }
 
-std::optional<Copies::Members> Copies::members_of(ArcNumber arc) const {
+std::optional<Replicator::Members> Replicator::members_of(ArcNumber arc) const {
   return hooks_.custody(arc) == BlockCustody::members ? hooks_.members(arc) : std::nullopt;
 }
 
-awaitable<Result<Reply>> Copies::call(const Replica& to, Request request, Duration timeout) {
+awaitable<Result<Reply>> Replicator::call(const Replica& to, Request request, Duration timeout) {
   co_return answered(co_await hooks_.call(to_wire(to).peer(), std::move(request), timeout));
 }
 
 // ---- Put ----
 
-awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes contents, std::uint32_t crc) {
+awaitable<Result<void>> Replicator::put(ArcNumber arc, std::string block, Bytes contents, std::uint32_t crc) {
   auto members = members_of(arc);
   if (!members || !members->leads) co_return not_leader(arc);
   if (dropped(arc, block)) co_return Error{Errc::stale, fmt::format("block {} was deleted", hex(block))};
@@ -138,7 +138,7 @@ awaitable<Result<void>> Copies::put(ArcNumber arc, std::string block, Bytes cont
       fmt::format("block {} of arc {}: timed out before a majority of the replicas stored it", hex(put->block), arc)};
 }
 
-awaitable<void> Copies::store_own(std::shared_ptr<Put> put) {
+awaitable<void> Replicator::store_own(std::shared_ptr<Put> put) {
   auto self = members_of(put->arc)->self;
   auto stored = co_await blocks_.put(put->arc, put->block, put->contents, put->crc);
   answered_put(self.node, stored.code());
@@ -148,19 +148,19 @@ awaitable<void> Copies::store_own(std::shared_ptr<Put> put) {
   put->set(self, stored ? Put::State::stored : Put::State::failing);
 }
 
-bool Copies::refuses(const Uuid& node) const {
+bool Replicator::refuses(const Uuid& node) const {
   auto full = full_.find(node);
   return full != full_.end() && runtime_.now() < full->second + kFullTime;
 }
 
-void Copies::answered_put(const Uuid& node, Errc code) {
+void Replicator::answered_put(const Uuid& node, Errc code) {
   if (code == Errc::disk_full)
     full_[node] = runtime_.now();
   else
     full_.erase(node);
 }
 
-awaitable<void> Copies::send(std::shared_ptr<Put> put, Replica to) {
+awaitable<void> Replicator::send(std::shared_ptr<Put> put, Replica to) {
   while (!put->over && runtime_.now() < put->deadline) {
     auto members = members_of(put->arc);
     if (!members || !members->leads) break;
@@ -183,7 +183,7 @@ awaitable<void> Copies::send(std::shared_ptr<Put> put, Replica to) {
   }
 }
 
-void Copies::note_missed(const Put& put, const Members& members) {
+void Replicator::note_missed(const Put& put, const Members& members) {
   for (const auto& member : members.view.everybody()) {
     if (put.stored(member)) continue;
     ++owe(put.arc, member).missed;
@@ -191,7 +191,7 @@ void Copies::note_missed(const Put& put, const Members& members) {
   }
 }
 
-awaitable<Result<void>> Copies::put_here(wire::PutBlock put, Bytes contents) {
+awaitable<Result<void>> Replicator::put_here(wire::PutBlock put, Bytes contents) {
   auto refused = [&]() -> std::optional<Error> {
     auto members = members_of(put.table());
     if (!members) return Error{Errc::not_owner, fmt::format("this node has no replica of arc {}", put.table())};
@@ -214,7 +214,7 @@ awaitable<Result<void>> Copies::put_here(wire::PutBlock put, Bytes contents) {
 
 // ---- Drop ----
 
-awaitable<Result<void>> Copies::drop(ArcNumber arc, std::vector<std::string> blocks, Drop drop) {
+awaitable<Result<void>> Replicator::drop(ArcNumber arc, std::vector<std::string> blocks, Drop drop) {
   auto members = members_of(arc);
   if (drop == Drop::everywhere && (!members || !members->leads)) co_return not_leader(arc);
   for (const auto& block : blocks) tombstones_.add(arc, block, runtime_.now());

@@ -1,4 +1,4 @@
-#include "daemon/arc/copies/tombstones.h"
+#include "daemon/store/blocks/tombstones.h"
 
 namespace chordfs {
 

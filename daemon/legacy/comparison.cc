@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <deque>
 
-#include "daemon/arc/copies/block_sums.h"
-#include "daemon/arc/copies/copies.h"
+#include "daemon/legacy/block_sums.h"
+#include "daemon/legacy/replicator.h"
 #include "proto/base/at_end.h"
 
 namespace chordfs {
@@ -52,7 +52,7 @@ std::vector<wire::BlockSumsRequest> portions(const wire::BlockSumsRequest& reque
 }
 }  // namespace
 
-awaitable<Result<std::vector<BlockStore::Listed>>> Copies::held_in(ArcNumber arc, Buckets buckets) {
+awaitable<Result<std::vector<BlockStore::Listed>>> Replicator::held_in(ArcNumber arc, Buckets buckets) {
   std::vector<BlockStore::Listed> held;
   for (std::string after;;) {
     CO_TRY(auto page, co_await blocks_.list(arc, buckets, after));
@@ -62,7 +62,7 @@ awaitable<Result<std::vector<BlockStore::Listed>>> Copies::held_in(ArcNumber arc
   }
 }
 
-awaitable<Result<wire::BlockSums>> Copies::sums(wire::BlockSumsRequest request) {
+awaitable<Result<wire::BlockSums>> Replicator::sums(wire::BlockSumsRequest request) {
   auto members = members_of(request.arc());
   if (!members) co_return Error{Errc::not_owner, fmt::format("this node has no replica of arc {}", request.arc())};
   if (request.has_to()) CO_TRY_VOID(meant_for(members->self, request.to()));
@@ -89,7 +89,7 @@ awaitable<Result<wire::BlockSums>> Copies::sums(wire::BlockSumsRequest request) 
   co_return reply;
 }
 
-awaitable<Result<wire::BlockSums>> Copies::ask_sums(Replica of, wire::BlockSumsRequest request) {
+awaitable<Result<wire::BlockSums>> Replicator::ask_sums(Replica of, wire::BlockSumsRequest request) {
   Request out;
   *request.mutable_to() = to_wire(of);
   *out.header.mutable_block_sums() = std::move(request);
@@ -99,7 +99,7 @@ awaitable<Result<wire::BlockSums>> Copies::ask_sums(Replica of, wire::BlockSumsR
 
 // ---- Fetching what others have ----
 
-awaitable<Result<void>> Copies::compare_with(ArcNumber arc, std::uint64_t term, Replica self, Replica other) {
+awaitable<Result<void>> Replicator::compare_with(ArcNumber arc, std::uint64_t term, Replica self, Replica other) {
   auto alone = co_await one_comparison_.try_emplace(arc, 1).first->second.acquire();
   if (auto silent = silent_.find(other.node); silent != silent_.end() &&
                                               silent->second + kSilenceTime > runtime_.now() &&
@@ -133,7 +133,7 @@ awaitable<Result<void>> Copies::compare_with(ArcNumber arc, std::uint64_t term, 
 }
 
 /// Blocks that are being fetched from one member.
-struct Copies::Fetching {
+struct Replicator::Fetching {
   ArcNumber arc;
   Replica from;
   std::deque<wire::BlockSums::Block> todo = {};
@@ -142,7 +142,7 @@ struct Copies::Fetching {
   OneShot<Nothing> done = {};
 };
 
-awaitable<Result<void>> Copies::fetch_all(ArcNumber arc, Replica from, wire::BlockSums listed) {
+awaitable<Result<void>> Replicator::fetch_all(ArcNumber arc, Replica from, wire::BlockSums listed) {
   auto fetching = std::make_shared<Fetching>(Fetching{arc, from});
   std::vector<std::string> never_told;
   for (auto& block : *listed.mutable_blocks()) {
@@ -163,7 +163,7 @@ awaitable<Result<void>> Copies::fetch_all(ArcNumber arc, Replica from, wire::Blo
   co_return Result<void>();
 }
 
-awaitable<void> Copies::fetch_some(std::shared_ptr<Fetching> fetching) {
+awaitable<void> Replicator::fetch_some(std::shared_ptr<Fetching> fetching) {
   auto arc = fetching->arc;
   // After a broken copy the other blocks are still fetched. If the other node is gone, or the disk here is full, they
   // would fail as well.
@@ -194,7 +194,7 @@ awaitable<void> Copies::fetch_some(std::shared_ptr<Fetching> fetching) {
 
 // ---- Asked for by the leader ----
 
-struct Copies::Run {
+struct Replicator::Run {
   std::uint64_t id;
   ArcNumber arc;
   std::uint64_t term;
@@ -213,7 +213,7 @@ struct Copies::Run {
   }
 };
 
-awaitable<Result<wire::CompareProgress>> Copies::compare(wire::CompareBlocks ask) {
+awaitable<Result<wire::CompareProgress>> Replicator::compare(wire::CompareBlocks ask) {
   auto arc = ask.arc();
   auto members = members_of(arc);
   if (!members) co_return Error{Errc::not_owner, fmt::format("this node has no replica of arc {}", arc)};
@@ -246,7 +246,7 @@ awaitable<Result<wire::CompareProgress>> Copies::compare(wire::CompareBlocks ask
   co_return progress;
 }
 
-awaitable<void> Copies::run(std::shared_ptr<Run> run) {
+awaitable<void> Replicator::run(std::shared_ptr<Run> run) {
   auto others = run->view.all_voters();
   std::erase(others, run->self);
   // The leader comes first: it has most blocks, and little is then left to fetch from the others.
@@ -269,7 +269,7 @@ awaitable<void> Copies::run(std::shared_ptr<Run> run) {
   run->changed.notify_all();
 }
 
-void Copies::abandon_run(ArcNumber arc) {
+void Replicator::abandon_run(ArcNumber arc) {
   auto at = runs_.find(arc);
   if (at == runs_.end()) return;
   at->second->abandoned = true;
@@ -277,14 +277,14 @@ void Copies::abandon_run(ArcNumber arc) {
   runs_.erase(at);
 }
 
-std::uint64_t Copies::bytes_left(ArcNumber arc) const {
+std::uint64_t Replicator::bytes_left(ArcNumber arc) const {
   auto left = left_.find(arc);
   return left == left_.end() ? 0 : left->second;
 }
 
 // ---- Handing back the blocks of a removed replica ----
 
-awaitable<Result<bool>> Copies::hand_back(ArcNumber arc, ArcView members) {
+awaitable<Result<bool>> Replicator::hand_back(ArcNumber arc, ArcView members) {
   std::set<Key> full;
   for (const auto& member : members.everybody()) {
     if (auto now = members_of(arc); now && now->view.has(now->self)) co_return false;
@@ -302,7 +302,7 @@ awaitable<Result<bool>> Copies::hand_back(ArcNumber arc, ArcView members) {
   co_return true;
 }
 
-awaitable<Result<void>> Copies::push_to(ArcNumber arc, Replica member) {
+awaitable<Result<void>> Replicator::push_to(ArcNumber arc, Replica member) {
   auto request = sums_request(arc);
   CO_TRY(auto theirs, co_await ask_sums(member, request));
   CO_TRY(auto buckets, differing(BlockSums(blocks_, arc), theirs));
@@ -317,7 +317,7 @@ awaitable<Result<void>> Copies::push_to(ArcNumber arc, Replica member) {
   co_return Result<void>();
 }
 
-awaitable<Result<void>> Copies::push(ArcNumber arc, std::string block, std::uint32_t length, Replica to) {
+awaitable<Result<void>> Replicator::push(ArcNumber arc, std::string block, std::uint32_t length, Replica to) {
   auto place = co_await transfers_.acquire();
   auto part = co_await blocks_.get(arc, block, 0, length);
   if (part.code() == Errc::no_block) co_return Result<void>();  // Dropped meanwhile.

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "daemon/arc/copies/copies.h"
+#include "daemon/legacy/replicator.h"
 #include "proto/base/at_end.h"
 
 namespace chordfs {
@@ -19,13 +19,13 @@ constexpr Duration kBusyPause = 100ms;
 constexpr std::size_t kDropsAtOnce = 4096;
 }  // namespace
 
-void Copies::start_settling(ArcNumber arc, const Replica& member) {
+void Replicator::start_settling(ArcNumber arc, const Replica& member) {
   auto& debt = owe(arc, member);
   if (std::exchange(debt.running, true)) return;
   tasks_.spawn("settle what a member missed", settle(arc, member));
 }
 
-awaitable<void> Copies::settle(ArcNumber arc, Replica member) {
+awaitable<void> Replicator::settle(ArcNumber arc, Replica member) {
   auto pause = kRetryFirst;
   for (;;) {
     auto members = members_of(arc);
@@ -57,7 +57,7 @@ awaitable<void> Copies::settle(ArcNumber arc, Replica member) {
   }
 }
 
-awaitable<Result<void>> Copies::pay(ArcNumber arc, Replica member, bool votes) {
+awaitable<Result<void>> Replicator::pay(ArcNumber arc, Replica member, bool votes) {
   if (const auto& owed = owe(arc, member).drops; !owed.empty()) {
     std::vector<std::string> drops;
     for (const auto& block : owed) {
@@ -75,7 +75,7 @@ awaitable<Result<void>> Copies::pay(ArcNumber arc, Replica member, bool votes) {
   co_return Result<void>();
 }
 
-awaitable<Result<void>> Copies::tell_dropped(ArcNumber arc, Replica member, std::vector<std::string> blocks) {
+awaitable<Result<void>> Replicator::tell_dropped(ArcNumber arc, Replica member, std::vector<std::string> blocks) {
   Request request;
   auto& drop = *request.header.mutable_drop_block();
   drop.set_table(arc);
@@ -85,7 +85,7 @@ awaitable<Result<void>> Copies::tell_dropped(ArcNumber arc, Replica member, std:
   co_return Result<void>();
 }
 
-awaitable<Result<void>> Copies::let_compare(ArcNumber arc, Replica member) {
+awaitable<Result<void>> Replicator::let_compare(ArcNumber arc, Replica member) {
   while (owe(arc, member).comparing) co_await runtime_.sleep(runtime_.jitter(kBusyPause));
   owe(arc, member).comparing = true;
   const AtEnd compared([&] {
@@ -116,7 +116,8 @@ awaitable<Result<void>> Copies::let_compare(ArcNumber arc, Replica member) {
   }
 }
 
-awaitable<Result<wire::CompareProgress>> Copies::ask_to_compare(wire::CompareBlocks ask, Replica member, Replica self) {
+awaitable<Result<wire::CompareProgress>> Replicator::ask_to_compare(wire::CompareBlocks ask, Replica member,
+                                                                    Replica self) {
   if (member == self) co_return co_await compare(std::move(ask));
   Request request;
   *request.header.mutable_compare_blocks() = std::move(ask);
@@ -124,7 +125,7 @@ awaitable<Result<wire::CompareProgress>> Copies::ask_to_compare(wire::CompareBlo
   co_return std::move(*reply.header.mutable_compare_blocks());
 }
 
-awaitable<Result<bool>> Copies::make_complete(ArcNumber arc, Replica member) {
+awaitable<Result<bool>> Replicator::make_complete(ArcNumber arc, Replica member) {
   if (hooks_.custody(arc) == BlockCustody::table) co_return true;
   auto missed = owe(arc, member).missed;
   CO_TRY_VOID(co_await let_compare(arc, member));
@@ -133,20 +134,20 @@ awaitable<Result<bool>> Copies::make_complete(ArcNumber arc, Replica member) {
   co_return true;
 }
 
-bool Copies::owes_nothing(ArcNumber arc, const Replica& member) const {
+bool Replicator::owes_nothing(ArcNumber arc, const Replica& member) const {
   auto found = debts_.find({arc, key(member)});
   return found == debts_.end() || found->second.missed == found->second.settled ||
          hooks_.custody(arc) == BlockCustody::table;
 }
 
-void Copies::resume_settling(ArcNumber arc, const Members& members) {
+void Replicator::resume_settling(ArcNumber arc, const Members& members) {
   for (const auto& member : members.view.all_voters()) {
     auto found = debts_.find({arc, key(member)});
     if (found != debts_.end() && found->second.any(true)) start_settling(arc, member);
   }
 }
 
-std::uint64_t Copies::bytes_left_at(ArcNumber arc, const Replica& member) const {
+std::uint64_t Replicator::bytes_left_at(ArcNumber arc, const Replica& member) const {
   auto found = debts_.find({arc, key(member)});
   return found == debts_.end() || hooks_.custody(arc) == BlockCustody::table ? 0 : found->second.bytes_left;
 }

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "daemon/arc/copies/copies.h"
+#include "daemon/legacy/replicator.h"
 
 namespace chordfs {
 
@@ -19,8 +19,8 @@ bool lacks(Errc code) {
 }
 }  // namespace
 
-awaitable<Result<BlockStore::Part>> Copies::get(ArcNumber arc, std::string block, std::uint32_t offset,
-                                                std::uint32_t length, Look look) {
+awaitable<Result<BlockStore::Part>> Replicator::get(ArcNumber arc, std::string block, std::uint32_t offset,
+                                                    std::uint32_t length, Look look) {
   auto own = co_await blocks_.get(arc, block, offset, length);
   if (own || !lacks(own.code())) co_return own;
   auto members = members_of(arc);
@@ -43,7 +43,7 @@ awaitable<Result<BlockStore::Part>> Copies::get(ArcNumber arc, std::string block
 
 // ---- From others ----
 
-awaitable<Result<BlockStore::Part>> Copies::fetch(ArcNumber arc, std::string block, Replica from) {
+awaitable<Result<BlockStore::Part>> Replicator::fetch(ArcNumber arc, std::string block, Replica from) {
   Request request;
   auto& get = *request.header.mutable_get_block();
   get.set_table(arc);
@@ -59,7 +59,7 @@ awaitable<Result<BlockStore::Part>> Copies::fetch(ArcNumber arc, std::string blo
 }
 
 /// One block that is looked for.
-struct Copies::Asking {
+struct Replicator::Asking {
   ArcNumber arc;
   std::string block;
   std::optional<BlockStore::Part> found = {};
@@ -69,7 +69,7 @@ struct Copies::Asking {
   Signal changed = {};
 };
 
-awaitable<void> Copies::ask(std::shared_ptr<Asking> asking, Replica member) {
+awaitable<void> Replicator::ask(std::shared_ptr<Asking> asking, Replica member) {
   auto part = co_await fetch(asking->arc, asking->block, member);
   ++asking->answered;
   if (!part && lacks(part.code())) ++asking->without;
@@ -79,7 +79,7 @@ awaitable<void> Copies::ask(std::shared_ptr<Asking> asking, Replica member) {
 }
 
 /// no_block: all said so. corrupt: nobody has a sound copy. busy: not all have answered.
-awaitable<Result<BlockStore::Part>> Copies::fetch_anywhere(ArcNumber arc, std::string block, Members members) {
+awaitable<Result<BlockStore::Part>> Replicator::fetch_anywhere(ArcNumber arc, std::string block, Members members) {
   Replicas others;
   for (bool live : {true, false})
     for (const auto& one : members.view.everybody())
@@ -102,7 +102,7 @@ awaitable<Result<BlockStore::Part>> Copies::fetch_anywhere(ArcNumber arc, std::s
                                           hex(block), arc)};
 }
 
-awaitable<Result<void>> Copies::keep(ArcNumber arc, std::string block, BlockStore::Part part) {
+awaitable<Result<void>> Replicator::keep(ArcNumber arc, std::string block, BlockStore::Part part) {
   CO_TRY(const bool is_here, co_await blocks_.holds(arc, block));
   if (!members_of(arc) || dropped(arc, block) || is_here) co_return Result<void>();
   auto kept = co_await blocks_.put(arc, std::move(block), std::move(part.bytes), part.block_crc, Priority::repair);
@@ -113,18 +113,18 @@ awaitable<Result<void>> Copies::keep(ArcNumber arc, std::string block, BlockStor
   co_return kept;
 }
 
-Result<void> Copies::check_room_for_copies() const {
+Result<void> Replicator::check_room_for_copies() const {
   if (!no_room_ || *no_room_ + kNoRoomTime <= runtime_.now()) return {};
   return Error{Errc::disk_full, "this node's disk was recently too full to store a replica"};
 }
 
 // ---- Mending ----
 
-void Copies::start_mending(ArcNumber arc, const std::string& block, std::optional<BlockStore::Part> found) {
+void Replicator::start_mending(ArcNumber arc, const std::string& block, std::optional<BlockStore::Part> found) {
   if (mending_.emplace(arc, block).second) tasks_.spawn("repair a block", mend(arc, block, std::move(found)));
 }
 
-awaitable<void> Copies::mend(ArcNumber arc, std::string block, std::optional<BlockStore::Part> found) {
+awaitable<void> Replicator::mend(ArcNumber arc, std::string block, std::optional<BlockStore::Part> found) {
   Result<void> kept;
   auto members = members_of(arc);
   if (!found && members) {

@@ -1,8 +1,9 @@
 #pragma once
-// Copies: the blocks of every arc, on all members of the arc. What the leader acknowledges has a majority of every set
-// of voters; what somebody missed, lost, or finds broken is fetched from the others. README.md says why that is enough.
+// Replicator: the blocks of every arc, on all members of the arc. What the leader acknowledges has a majority of every
+// set of voters; what somebody missed, lost, or finds broken is fetched from the others. README.md says why that is
+// enough.
 //
-// Owner: Arcs, or a test; what it is given outlives it. Thread: the Runtime's. start() it, and stop() it before
+// Owner: LegacyBlocks, or a test; what it is given outlives it. Thread: the Runtime's. start() it, and stop() it before
 // destruction; also call changed() where that says so.
 // Errors: not_owner: this node is no replica, or not the leader where only that one may act. stale: the sender, or the
 // block, is not of today. timed_out: unknown. busy: try again soon. Those of BlockStore.
@@ -18,18 +19,18 @@
 #include <utility>
 #include <vector>
 
-#include "daemon/arc/copies/tombstones.h"
 #include "daemon/arc/raft/view.h"
 #include "daemon/store/blocks/block_store.h"
+#include "daemon/store/blocks/tombstones.h"
 #include "proto/base/task.h"
 #include "proto/rpc/transport.h"
 
 namespace chordfs {
 
-/// This says who keeps the blocks of an arc. Copies works only for arcs whose members do.
+/// This says who keeps the blocks of an arc. Replicator works only for arcs whose members do.
 enum class BlockCustody : std::uint8_t { members, table, unknown };
 
-class Copies {
+class Replicator {
  public:
   /// Of one arc, as this replica knows it at this moment.
   struct Members {
@@ -50,7 +51,7 @@ class Copies {
     std::function<BlockCustody(ArcNumber)> custody = [](ArcNumber) { return BlockCustody::members; };
   };
 
-  Copies(Runtime& runtime, BlockStore& blocks, Hooks hooks);
+  Replicator(Runtime& runtime, BlockStore& blocks, Hooks hooks);
 
   void start();
   awaitable<void> stop();
@@ -132,7 +133,7 @@ class Copies {
     std::uint64_t complete_in = 0;  ///< A round of this term has fetched all that a majority has.
   };
 
-  // copies.cc
+  // replicator.cc
   /// Returns nothing unless the arc's members keep its blocks.
   std::optional<Members> members_of(ArcNumber arc) const;
   awaitable<void> store_own(std::shared_ptr<Put> put);

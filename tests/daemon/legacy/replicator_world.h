@@ -1,6 +1,6 @@
 #pragma once
-// CopiesWorld: a virtual world of nodes that are nothing but Copies on a simulated disk, and one client. Who is a
-// member and who leads is what the test says: there is no Raft here. Owner: one test. Thread: the world's.
+// ReplicatorWorld: a virtual world of nodes that are nothing but Replicator on a simulated disk, and one client. Who is
+// a member and who leads is what the test says: there is no Raft here. Owner: one test. Thread: the world's.
 
 #include <map>
 #include <memory>
@@ -9,14 +9,14 @@
 #include <string>
 #include <vector>
 
-#include "daemon/arc/copies/copies.h"
+#include "daemon/legacy/replicator.h"
 #include "tools/sim/rings/stored_blocks.h"
 #include "tools/sim/world/disk.h"
 #include "tools/sim/world/world.h"
 
 namespace chordfs::test {
 
-class CopiesWorld {
+class ReplicatorWorld {
  public:
   static constexpr ArcNumber kArc = 3;
   /// What a replica knows of the arc.
@@ -29,7 +29,7 @@ class CopiesWorld {
     int leader = 0;
   };
 
-  explicit CopiesWorld(int nodes, std::uint64_t seed = 1);
+  explicit ReplicatorWorld(int nodes, std::uint64_t seed = 1);
 
   /// What all know, and what single nodes know instead.
   Known known;
@@ -45,7 +45,7 @@ class CopiesWorld {
   World& world() { return *world_; }
   SimHost& host(int n) { return *nodes_[n].host; }
   SimDisk& disk(int n) { return *nodes_[n].disk; }
-  Copies& copies(int n);
+  Replicator& copies(int n);
   BlockStore& blocks(int n);
   static Replica replica(int n);
   static ArcView view(const Known& known);
@@ -77,7 +77,7 @@ class CopiesWorld {
     SimHost* host = nullptr;
     std::unique_ptr<SimDisk> disk;
   };
-  std::optional<Copies::Members> members(int n);
+  std::optional<Replicator::Members> members(int n);
 
   std::vector<Node> nodes_;
   SimHost* client_ = nullptr;

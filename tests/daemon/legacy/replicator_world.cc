@@ -1,4 +1,4 @@
-#include "tests/daemon/arc/copies_world.h"
+#include "tests/daemon/legacy/replicator_world.h"
 
 #include <algorithm>
 
@@ -8,9 +8,9 @@
 
 namespace chordfs::test {
 
-class CopiesWorld::NodeProgram final : public Program {
+class ReplicatorWorld::NodeProgram final : public Program {
  public:
-  NodeProgram(CopiesWorld& world, int number, Runtime& runtime, Transport& transport)
+  NodeProgram(ReplicatorWorld& world, int number, Runtime& runtime, Transport& transport)
       : world_(world),
         number_(number),
         runtime_(runtime),
@@ -21,13 +21,13 @@ class CopiesWorld::NodeProgram final : public Program {
     blocks_ = std::make_unique<BlockStore>(runtime_, *disk_);
     const auto opened = co_await blocks_->open();
     CHECK(opened, "{}", opened.error().text());
-    Copies::Hooks hooks;
+    Replicator::Hooks hooks;
     hooks.call = [this](wire::Peer to, Request request, Duration timeout) {
       return transport_.call(endpoint_of(to), std::move(request), timeout);
     };
     hooks.members = [this](ArcNumber arc) { return arc < world_.arcs ? world_.members(number_) : std::nullopt; };
     hooks.last_heard = [](const Uuid&) { return Time(); };
-    copies_ = std::make_unique<Copies>(runtime_, *blocks_, std::move(hooks));
+    copies_ = std::make_unique<Replicator>(runtime_, *blocks_, std::move(hooks));
     copies_->start();
     blocks_->on_change([this](TableId table) { copies_->changed(table.arc()); });
     scrubber_.emplace(runtime_, *blocks_).start();
@@ -40,7 +40,7 @@ class CopiesWorld::NodeProgram final : public Program {
     if (blocks_) co_await blocks_->stop();
   }
 
-  Copies& copies() { return *copies_; }
+  Replicator& copies() { return *copies_; }
   BlockStore& blocks() { return *blocks_; }
   bool ready() const { return copies_ != nullptr; }
 
@@ -62,14 +62,15 @@ class CopiesWorld::NodeProgram final : public Program {
     } else if (request.header.has_get_block()) {
       const auto& get = request.header.get_block();
       CO_TRY(auto part, co_await copies_->get(get.table(), get.block(), get.offset(), get.length(),
-                                              get.here() ? Copies::Look::here : Copies::Look::anywhere));
+                                              get.here() ? Replicator::Look::here : Replicator::Look::anywhere));
       reply.header.mutable_block()->set_crc(crc32c(part.bytes.view()));
       reply.header.mutable_block()->set_block_length(part.block_length);
       reply.payload = std::move(part.bytes);
     } else if (request.header.has_drop_block()) {
       const auto& drop = request.header.drop_block();
-      CO_TRY_VOID(co_await copies_->drop(drop.table(), {drop.blocks().begin(), drop.blocks().end()},
-                                         drop.passed_on() ? Copies::Drop::passed_on : Copies::Drop::everywhere));
+      CO_TRY_VOID(
+          co_await copies_->drop(drop.table(), {drop.blocks().begin(), drop.blocks().end()},
+                                 drop.passed_on() ? Replicator::Drop::passed_on : Replicator::Drop::everywhere));
     } else if (request.header.has_block_sums()) {
       CO_TRY(*reply.header.mutable_block_sums(), co_await copies_->sums(request.header.block_sums()));
     } else if (request.header.has_compare_blocks()) {
@@ -78,17 +79,17 @@ class CopiesWorld::NodeProgram final : public Program {
     co_return reply;
   }
 
-  CopiesWorld& world_;
+  ReplicatorWorld& world_;
   const int number_;
   Runtime& runtime_;
   Transport& transport_;
   std::unique_ptr<Disk> disk_;
   std::unique_ptr<BlockStore> blocks_;
-  std::unique_ptr<Copies> copies_;
+  std::unique_ptr<Replicator> copies_;
   std::optional<Scrubber> scrubber_;
 };
 
-CopiesWorld::CopiesWorld(int nodes, std::uint64_t seed) : world_(std::make_unique<World>(seed)) {
+ReplicatorWorld::ReplicatorWorld(int nodes, std::uint64_t seed) : world_(std::make_unique<World>(seed)) {
   nodes_.resize(nodes);
   for (int n = 0; n < nodes; ++n) {
     auto& node = nodes_[n];
@@ -104,33 +105,33 @@ CopiesWorld::CopiesWorld(int nodes, std::uint64_t seed) : world_(std::make_uniqu
   client_->start();
 }
 
-std::string CopiesWorld::id(int block) {
+std::string ReplicatorWorld::id(int block) {
   std::string bytes(20, 'i');
   append_u32(bytes, static_cast<std::uint32_t>(block));
   return bytes;
 }
 
-std::string CopiesWorld::contents(int block, std::size_t size) {
+std::string ReplicatorWorld::contents(int block, std::size_t size) {
   std::string text(size, static_cast<char>('a' + block % 26));
   if (size >= 4) text.replace(0, 4, id(block).substr(20));
   return text;
 }
 
-Copies& CopiesWorld::copies(int n) {
+Replicator& ReplicatorWorld::copies(int n) {
   return host(n).program_as<NodeProgram>().copies();
 }
 
-BlockStore& CopiesWorld::blocks(int n) {
+BlockStore& ReplicatorWorld::blocks(int n) {
   return host(n).program_as<NodeProgram>().blocks();
 }
 
-Replica CopiesWorld::replica(int n) {
+Replica ReplicatorWorld::replica(int n) {
   return {.node = Uuid(0x6e6f6465, static_cast<std::uint64_t>(n) + 1),
           .at = {"10.0.0." + std::to_string(n + 1), 4100},
           .generation = {1, 1}};
 }
 
-ArcView CopiesWorld::view(const Known& known) {
+ArcView ReplicatorWorld::view(const Known& known) {
   ArcView view;
   for (int n : known.voters) view.voters.push_back(replica(n));
   for (int n : known.old_voters) view.old_voters.push_back(replica(n));
@@ -138,32 +139,32 @@ ArcView CopiesWorld::view(const Known& known) {
   return view;
 }
 
-std::optional<Copies::Members> CopiesWorld::members(int n) {
+std::optional<Replicator::Members> ReplicatorWorld::members(int n) {
   auto at = instead.find(n);
   const auto& mine = at == instead.end() ? known : at->second;
-  Copies::Members members{view(mine), mine.term, mine.index, replica(n), mine.leader == n};
+  Replicator::Members members{view(mine), mine.term, mine.index, replica(n), mine.leader == n};
   if (!members.view.has(members.self)) return std::nullopt;
   for (int m = 0; m < static_cast<int>(nodes_.size()); ++m)
     if (!not_live.contains(m)) members.live.insert(replica(m).node);
   return members;
 }
 
-void CopiesWorld::start(int n) {
+void ReplicatorWorld::start(int n) {
   CHECK(host(n).endpoint() == replica(n).at);
   host(n).start();
   CHECK(world_->run_until([&] { return host(n).program_as<NodeProgram>().ready(); }, 60s));
 }
 
-void CopiesWorld::changed() {
+void ReplicatorWorld::changed() {
   for (int n = 0; n < static_cast<int>(nodes_.size()); ++n)
     if (host(n).alive() && host(n).program_as<NodeProgram>().ready()) copies(n).changed(kArc);
 }
 
-Result<Reply> CopiesWorld::call(int to, Request request, Duration timeout) {
+Result<Reply> ReplicatorWorld::call(int to, Request request, Duration timeout) {
   return answered(world_->run(client_->transport().call(host(to).endpoint(), std::move(request), timeout)));
 }
 
-Request CopiesWorld::put_request(int block, std::size_t size) {
+Request ReplicatorWorld::put_request(int block, std::size_t size) {
   Request request;
   auto& put = *request.header.mutable_put_block();
   put.set_table(kArc);
@@ -173,12 +174,12 @@ Request CopiesWorld::put_request(int block, std::size_t size) {
   return request;
 }
 
-Result<void> CopiesWorld::put(int to, int block, std::size_t size) {
+Result<void> ReplicatorWorld::put(int to, int block, std::size_t size) {
   TRY_VOID(call(to, put_request(block, size)));
   return {};
 }
 
-Result<std::string> CopiesWorld::get(int from, int block, bool here) {
+Result<std::string> ReplicatorWorld::get(int from, int block, bool here) {
   Request request;
   auto& get = *request.header.mutable_get_block();
   get.set_table(kArc);
@@ -189,7 +190,7 @@ Result<std::string> CopiesWorld::get(int from, int block, bool here) {
   return std::string(reply.payload.view());
 }
 
-Result<void> CopiesWorld::drop(int at, std::vector<int> dropped) {
+Result<void> ReplicatorWorld::drop(int at, std::vector<int> dropped) {
   Request request;
   request.header.mutable_drop_block()->set_table(kArc);
   for (int block : dropped) request.header.mutable_drop_block()->add_blocks(id(block));
@@ -197,20 +198,20 @@ Result<void> CopiesWorld::drop(int at, std::vector<int> dropped) {
   return {};
 }
 
-void CopiesWorld::place(int n, int block, std::size_t size) {
+void ReplicatorWorld::place(int n, int block, std::size_t size) {
   auto text = contents(block, size);
   auto crc = crc32c(text);
   auto placed = world_->run(blocks(n).put(kArc, id(block), Bytes::take(std::move(text)), crc));
   CHECK(placed, "{}", placed.error().text());
 }
 
-bool CopiesWorld::on_disk(int n, int block) {
+bool ReplicatorWorld::on_disk(int n, int block) {
   auto files = disk(n).files();
   return std::ranges::any_of(files,
                              [&](const FileInfo& file) { return file.name == BlockName{kArc, id(block)}.file(); });
 }
 
-bool CopiesWorld::wait_until_holds(int n, int block, Duration limit) {
+bool ReplicatorWorld::wait_until_holds(int n, int block, Duration limit) {
   return world_->run_until([&] { return holds(n, block); }, limit);
 }
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "daemon/arc/copies/copies.h"
+#include "daemon/legacy/replicator.h"
 
 namespace chordfs {
 
@@ -11,7 +11,7 @@ constexpr Duration kSoon = 500ms;
 
 }  // namespace
 
-void Copies::changed(ArcNumber arc) {
+void Replicator::changed(ArcNumber arc) {
   auto members = members_of(arc);
   std::erase_if(debts_, [&](const auto& entry) {
     return entry.first.first == arc && !entry.second.running &&
@@ -29,7 +29,7 @@ void Copies::changed(ArcNumber arc) {
   wake_.notify_all();
 }
 
-bool Copies::may_lack_blocks(ArcNumber arc) const {
+bool Replicator::may_lack_blocks(ArcNumber arc) const {
   const auto members = members_of(arc);
   if (!members || !members->view.votes(members->self)) return false;
   if (majority(members->view, [&](const Replica& one) { return one == members->self; })) return false;
@@ -37,7 +37,7 @@ bool Copies::may_lack_blocks(ArcNumber arc) const {
   return due == due_.end() || due->second.complete_in != members->term;
 }
 
-awaitable<void> Copies::compare_when_due() {
+awaitable<void> Replicator::compare_when_due() {
   for (;;) {
     auto now = runtime_.now();
     auto next = now + kCompareEvery;
@@ -56,7 +56,7 @@ awaitable<void> Copies::compare_when_due() {
   }
 }
 
-awaitable<void> Copies::compare_own(ArcNumber arc) {
+awaitable<void> Replicator::compare_own(ArcNumber arc) {
   auto members = members_of(arc);
   if (!members || !members->view.votes(members->self)) {
     due_.erase(arc);  // changed() brings it back.
