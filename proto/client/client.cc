@@ -60,6 +60,30 @@ awaitable<Result<std::uint32_t>> Client::level_of(ArcNumber arc) {
   co_return answer.level();
 }
 
+Error needs_upgrade() {
+  return {Errc::not_supported, "this needs an upgraded ring: run \"chordfs upgrade\" first"};
+}
+
+static bool may_mean_unknown_request(Errc code) {
+  return code == Errc::bad_message || code == Errc::not_permitted;
+}
+
+awaitable<Error> Client::explain_refusal(ArcNumber arc, Feature needed, Error error) {
+  if (!may_mean_unknown_request(error.code)) co_return error;
+  const auto level = co_await level_of(arc);
+  if (!level) co_return level.error();
+  co_return supports(*level, needed) ? error : needs_upgrade();
+}
+
+awaitable<Result<wire::QueryAnswer>> Client::query(ArcNumber arc, wire::Query query, Feature needed) {
+  auto answer = co_await this->query(arc, query);
+  if (!may_mean_unknown_request(answer.code())) co_return answer;
+  const auto error = co_await explain_refusal(arc, needed, answer.error());
+  if (!may_mean_unknown_request(error.code)) co_return error;
+  // The ring may have been upgraded since the refusal.
+  co_return co_await this->query(arc, std::move(query));
+}
+
 bool Client::may_name(std::string_view block) const {
   return session_of_block(block) == last_session();
 }

@@ -24,6 +24,7 @@
 #include "proto/id/id.h"
 #include "proto/rpc/transport.h"
 #include "proto/wire/block_id.h"
+#include "proto/wire/features.h"
 
 namespace chordfs {
 
@@ -115,6 +116,9 @@ struct Attempts {
 
 /// Returns an error of the tree in the answer as an Error.
 Result<wire::QueryAnswer> unwrap(Result<wire::QueryAnswer> answer);
+
+/// The error for a feature that the ring's level lacks.
+Error needs_upgrade();
 
 /// How a transaction is sent.
 struct Sending {
@@ -244,6 +248,11 @@ class Client {
   awaitable<Result<wire::QueryAnswer>> query(ArcNumber arc, wire::Query query);
   /// Asks the arc's leader for its feature level. Every version answers this, so it also serves as a ping.
   awaitable<Result<std::uint32_t>> level_of(ArcNumber arc);
+  /// Older versions refuse a request that they do not know as malformed or not permitted. This turns such an error into
+  /// not_supported if the arc's level lacks the feature, and returns any other as it is.
+  awaitable<Error> explain_refusal(ArcNumber arc, Feature needed, Error error);
+  /// Sends a query that came with the feature. not_supported: the arc's leader is too old for it.
+  awaitable<Result<wire::QueryAnswer>> query(ArcNumber arc, wire::Query query, Feature needed);
 
   /// Turns leases on. The holder is called before another client changes what is leased, or reads what this one writes.
   virtual void lease(LeaseHolder& holder) = 0;

@@ -31,17 +31,11 @@ awaitable<Result<wire::Inode>> read_inode(Client& client, std::uint64_t ino) {
 awaitable<Result<std::shared_ptr<const PlacementTable>>> fetch_table(Client& client, TableId id) {
   wire::Query query;
   query.mutable_get_placement()->set_storage_class(id.storage_class());
-  const auto answer = co_await client.query(id.arc(), std::move(query));
-  // Version 0.2 does not know the question.
-  if (!answer && answer.code() != Errc::bad_message) co_return answer.error();
+  const auto answer = co_await client.query(id.arc(), std::move(query), feature::kPlacement);
+  if (!answer && answer.code() != Errc::not_supported) co_return answer.error();
   if (!answer || !answer->has_placement()) co_return nullptr;
   CO_TRY(auto table, PlacementTable::parse(answer->placement()));
   co_return std::make_shared<const PlacementTable>(std::move(table));
-}
-
-Error needs_upgrade(Error error) {
-  if (error.code != Errc::bad_message) return error;
-  return {Errc::not_supported, "this needs an upgraded ring: run \"chordfs upgrade\" first"};
 }
 
 template <class Answer>
@@ -63,9 +57,8 @@ Result<wire::QueryAnswer> accepted(Result<wire::QueryAnswer> answer) {
 awaitable<Result<wire::RingSettings>> read_settings(Client& client) {
   wire::Query query;
   query.mutable_get_settings();
-  auto answer = co_await client.query(0, std::move(query));
-  if (!answer) co_return needs_upgrade(answer.error());
-  co_return std::move(*answer->mutable_settings());
+  CO_TRY(auto answer, co_await client.query(0, std::move(query), feature::kAccounting));
+  co_return std::move(*answer.mutable_settings());
 }
 
 awaitable<Result<wire::RingSettings>> change_settings(RingClient& client,
@@ -86,11 +79,8 @@ awaitable<Result<wire::RingSettings>> change_settings(RingClient& client,
 }
 
 awaitable<Result<void>> require_feature(Client& client, Feature feature) {
-  wire::Query query;
-  query.mutable_get_roster();
-  const auto roster = co_await client.query(0, std::move(query));
-  if (!roster) co_return needs_upgrade(roster.error());
-  if (!supports(roster->level(), feature)) co_return needs_upgrade({Errc::bad_message, ""});
+  CO_TRY(const auto level, co_await client.level_of(0));
+  if (!supports(level, feature)) co_return needs_upgrade();
   co_return Result<void>();
 }
 
@@ -98,10 +88,9 @@ awaitable<Result<StorageClasses>> read_classes(Client& client) {
   CO_TRY(auto settings, co_await read_settings(client));
   wire::Query query;
   query.mutable_get_roster();
-  const auto answer = co_await client.query(0, std::move(query));
-  if (!answer) co_return needs_upgrade(answer.error());
+  CO_TRY(const auto answer, co_await client.query(0, std::move(query), feature::kPlacement));
   auto classes = std::move(*settings.mutable_classes());
-  append_missing(classes, answer->roster().classes());
+  append_missing(classes, answer.roster().classes());
   for (auto& one : classes) one.clear_has_data();
   extend_classes(classes, 1);
   co_return classes;
@@ -180,7 +169,7 @@ awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_arcs(Client& client, w
   co_return answers;
 }
 
-awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client, wire::Query query) {
+awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client, wire::Query query, Feature needed) {
   std::vector<wire::QueryAnswer> answers;
   std::set<ArcNumber> left;
   for (ArcNumber arc = 0; arc < client.arcs().count(); ++arc) left.insert(arc);
@@ -190,7 +179,7 @@ awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client
     const auto count = std::min(width, arcs.size());
     CO_TRY_VOID(co_await at_once(client.runtime(), count, count, [&](std::size_t i) -> awaitable<Result<void>> {
       const auto asked = arcs[i * arcs.size() / count];
-      CO_TRY(auto answer, co_await client.query(asked, query));
+      CO_TRY(auto answer, co_await client.query(asked, query, needed));
       if (std::ranges::count(answer.led(), asked) == 0)
         co_return Error{Errc::unavailable, "an arc has just changed its leader"};
       erase_where(*answer.mutable_led(), [&](auto arc) { return left.erase(arc) == 0; });
@@ -206,8 +195,7 @@ awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client
 awaitable<Result<void>> settle_sums(Client& client) {
   wire::Query query;
   query.mutable_settle();
-  const auto answers = co_await ask_all_leaders(client, std::move(query));
-  if (!answers) co_return needs_upgrade(answers.error());
+  CO_TRY_VOID(co_await ask_all_leaders(client, std::move(query), feature::kAccounting));
   co_return Result<void>();
 }
 
@@ -265,9 +253,7 @@ awaitable<Result<wire::QueryAnswer>> read_sum(Client& client, std::uint64_t dir,
   wire::Query query;
   query.mutable_get_sum()->set_dir(dir);
   query.mutable_get_sum()->set_watch(watch == Watch::yes);
-  auto answer = co_await client.query(client.arc_of_ino(dir), std::move(query));
-  if (!answer) co_return needs_upgrade(answer.error());
-  co_return answer;
+  co_return co_await client.query(client.arc_of_ino(dir), std::move(query), feature::kAccounting);
 }
 
 // ---- The trash ----
@@ -283,11 +269,10 @@ awaitable<Result<std::vector<Removed>>> list_removed(Client& client, std::uint64
     query.mutable_list_removals()->set_dir(dir);
     query.mutable_list_removals()->set_name(name);
     for (;;) {
-      auto page = co_await client.query(arc, query);
-      if (!page) co_return needs_upgrade(page.error());
-      for (auto& removal : *page->mutable_removals()) found.push_back({dir, arc, std::move(removal)});
-      if (page->end()) co_return Result<void>();
-      query.mutable_list_removals()->set_after(page->go_on_from());
+      CO_TRY(auto page, co_await client.query(arc, query, feature::kAccounting));
+      for (auto& removal : *page.mutable_removals()) found.push_back({dir, arc, std::move(removal)});
+      if (page.end()) co_return Result<void>();
+      query.mutable_list_removals()->set_after(page.go_on_from());
     }
   };
   CO_TRY_VOID(co_await at_once(client.runtime(), anywhere ? client.arcs().count() : 1, kArcsAskedAtOnce, list));

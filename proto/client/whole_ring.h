@@ -15,9 +15,7 @@
 
 namespace chordfs {
 
-/// The same error, but one that a ring of the first level gives says that it has to be upgraded.
-Error needs_upgrade(Error error);
-/// Fails unless arc 0 has the feature, which must be of level 7 or later.
+/// Fails unless arc 0 has the feature.
 awaitable<Result<void>> require_feature(Client& client, Feature feature);
 /// The error in an answer, if there is one.
 Result<wire::Answer> accepted(Result<wire::Answer> answer);
@@ -55,7 +53,7 @@ awaitable<Result<std::set<std::string>>> named_among(Client& client, std::vector
 /// The answers by arc.
 awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_arcs(Client& client, wire::Query query);
 /// For questions that a node answers for all arcs that it leads. Each arc is in `led` of exactly one answer.
-awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client, wire::Query query);
+awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client, wire::Query query, Feature needed);
 
 /// When this returns, the sums of all directories contain what arcs had acknowledged when it was called.
 awaitable<Result<void>> settle_sums(Client& client);

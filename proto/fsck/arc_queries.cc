@@ -29,11 +29,11 @@ awaitable<Result<std::optional<wire::CheckPage>>> ArcQueries::check(ArcNumber ar
   auto answer = co_await ask(arc, std::move(query));
   if (answer) co_return std::optional(std::move(*answer->mutable_check()));
   if (answer.code() == Errc::cancelled) co_return answer.error();
-  // An older node wants a node's key for a query that it does not know.
-  if (answer.code() == Errc::bad_message || answer.code() == Errc::not_permitted)
+  const auto error = co_await client_.explain_refusal(arc, feature::kRecordChecks, answer.error());
+  if (error.code == Errc::not_supported)
     too_old_.insert(arc);
   else
-    give_up(arc, answer.error());
+    give_up(arc, error);
   co_return std::optional<wire::CheckPage>();
 }
 

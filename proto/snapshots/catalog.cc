@@ -20,10 +20,8 @@ constexpr Duration kCatalogLookEvery = 25ms;
 awaitable<Result<std::optional<wire::SnapshotAnswer>>> ask_catalog(Client& client, wire::SnapshotQuery asked) {
   wire::Query query;
   *query.mutable_snapshots() = std::move(asked);
-  auto answer = co_await client.query(0, std::move(query));
-  // Versions before 0.4 allow a query that they do not know only to nodes.
-  if (answer.code() == Errc::bad_message || answer.code() == Errc::not_permitted)
-    co_return std::optional<wire::SnapshotAnswer>();
+  auto answer = co_await client.query(0, std::move(query), feature::kSnapshotCatalog);
+  if (answer.code() == Errc::not_supported) co_return std::optional<wire::SnapshotAnswer>();
   if (!answer) co_return answer.error();
   co_return std::optional(std::move(*answer->mutable_snapshots()));
 }
@@ -32,10 +30,9 @@ awaitable<Result<std::optional<wire::SnapshotAnswer>>> ask_catalog(Client& clien
 awaitable<Result<std::optional<wire::RingSettings>>> read_listed(Client& client, wire::GetSettings part = {}) {
   wire::Query query;
   *query.mutable_get_settings() = std::move(part);
-  auto answer = co_await client.query(0, std::move(query));
-  if (!answer) co_return needs_upgrade(answer.error());
-  if (supports(answer->level(), feature::kSnapshotCatalog)) co_return std::optional<wire::RingSettings>();
-  co_return std::optional(std::move(*answer->mutable_settings()));
+  CO_TRY(auto answer, co_await client.query(0, std::move(query), feature::kAccounting));
+  if (supports(answer.level(), feature::kSnapshotCatalog)) co_return std::optional<wire::RingSettings>();
+  co_return std::optional(std::move(*answer.mutable_settings()));
 }
 
 wire::SnapshotQuery directory_query(std::uint64_t dir) {
@@ -99,9 +96,9 @@ std::uint64_t sum_of_epochs(const std::vector<wire::QueryAnswer>& leaders) {
 awaitable<Result<std::uint64_t>> recovery_epoch(Client& client) {
   wire::Query query;
   query.mutable_find_leader();
-  const auto leaders = co_await ask_all_leaders(client, std::move(query));
+  const auto leaders = co_await ask_all_leaders(client, std::move(query), feature::kSessionEpochs);
   // Nodes before version 0.5 answer only other nodes, and drop epochs. The last cut shows what was known before.
-  if (leaders.code() != Errc::not_permitted && leaders.code() != Errc::bad_message) CO_TRY_VOID(leaders);
+  if (leaders.code() != Errc::not_supported) CO_TRY_VOID(leaders);
   CO_TRY(const auto settings, co_await read_settings(client));
   co_return std::max(leaders ? sum_of_epochs(*leaders) : 0, epoch_of_cut(settings.last_cut()));
 }

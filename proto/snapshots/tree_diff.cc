@@ -279,7 +279,7 @@ awaitable<Result<ChangedNames>> list_changed_names(Client& client, DiffOptions o
   std::size_t count = 0;
   const auto list = [&](std::size_t arc) -> awaitable<Result<void>> {
     for (auto query = first;;) {
-      CO_TRY(const auto page, co_await client.query(static_cast<ArcNumber>(arc), query));
+      CO_TRY(const auto page, co_await client.query(static_cast<ArcNumber>(arc), query, feature::kVersionIndex));
       for (const auto& name : page.names()) count += changed[name.dir()].insert(name.hash()).second ? 1 : 0;
       if (views.older != nullptr) views.older->learn(page.directories_from());
       if (views.newer != nullptr) views.newer->learn(page.directories_to());
@@ -296,9 +296,7 @@ awaitable<Result<std::vector<Difference>>> diff_trees(Client& client, DiffOption
   if (!options.walks) {
     TreeDiff indexed(client, options);
     auto differences = co_await indexed.run();
-    // Versions before 0.4 do not know the question.
-    const auto code = differences.code();
-    if (code != Errc::not_supported && code != Errc::bad_message && code != Errc::not_permitted) co_return differences;
+    if (differences.code() != Errc::not_supported) co_return differences;
     options.walks = true;
   }
   TreeDiff walked(client, options);

@@ -59,6 +59,7 @@ inline constexpr Feature kSnapshotCatalog{8};   ///< Each snapshot has a record 
 inline constexpr Feature kVersionIndex{8};      ///< Old values are indexed by the snapshots that need them.
 inline constexpr Feature kSetMtimeStays{8};  ///< A late note from a partition does not undo utimes(2) of its directory.
 inline constexpr Feature kPartitionFlags{8};  ///< A split directory can be immutable or append-only.
+inline constexpr Feature kRecordChecks{8};    ///< Every leader can check its own records for `chordfs verify`.
 inline constexpr Feature kMirrors{8};  ///< Snapshots can be held, directories made read-only, and keys tied to one.
 
 // Version 0.5 has level 9.

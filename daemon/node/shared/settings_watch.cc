@@ -64,9 +64,9 @@ awaitable<void> SettingsWatch::confirm() {
   for (;;) {
     while (!is_sure() || is_confirmed()) co_await news_.wait();
     const auto number = settings_.number();
-    const auto answer = co_await client_.query(0, query);
+    const auto answer = co_await client_.query(0, query, feature::kSnapshotCatalog);
     // A ring that does not know the question has no cross-checks either.
-    if (answer ? answer->snapshots().settings() == number : answer.code() == Errc::bad_message) {
+    if (answer ? answer->snapshots().settings() == number : answer.code() == Errc::not_supported) {
       confirmed_ = number;
       continue;
     }

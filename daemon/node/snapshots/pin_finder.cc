@@ -45,8 +45,8 @@ awaitable<Result<std::vector<wire::Stay>>> PinFinder::parents_of(std::uint64_t d
   if (const auto* known = parents_.find(dir)) co_return *known;
   wire::Query query;
   query.mutable_list_parents()->set_dir(dir);
-  const auto answer = co_await client_.query(client_.arc_of_ino(dir), std::move(query));
-  if (!answer && answer.code() != Errc::bad_message) co_return answer.error();
+  const auto answer = co_await client_.query(client_.arc_of_ino(dir), std::move(query), feature::kVersionIndex);
+  if (!answer && answer.code() != Errc::not_supported) co_return answer.error();
   std::vector<wire::Stay> stays;
   if (answer) {
     stays.assign(answer->stays().begin(), answer->stays().end());

@@ -141,7 +141,7 @@ awaitable<Result<bool>> SnapshotTaker::mark(std::uint64_t dir, bool has_snapshot
 awaitable<Result<std::int64_t>> SnapshotTaker::cut(std::uint64_t number) {
   wire::Query query;
   query.mutable_find_leader();
-  CO_TRY(const auto answers, co_await ask_all_leaders(client_, std::move(query)));
+  CO_TRY(const auto answers, co_await ask_all_leaders(client_, std::move(query), feature::kSnapshots));
   if (const auto first = first_cut_of(sum_of_epochs(answers)); number < first) {
     REACHED("cuts enter a new recovery epoch");
     CO_TRY_VOID(co_await change_settings(client_, [first](wire::RingSettings& settings) {

@@ -250,8 +250,18 @@ TEST(VerifyBlocks, AQuickRunFindsAReplicaOfAnotherLength) {
   EXPECT_THAT(kinds_in(report_on(bed, fsck::Depth::metadata)), testing::Contains("block_differs"));
 }
 
-TEST(VerifyBlocks, WalksTheTreeIfNodesAreTooOldToCheckTheirRecords) {
+TEST(VerifyBlocks, DoesNotTakeARefusalInAnUpgradedRingForAnOldNode) {
   BlockBed bed;
+  bed.write_file();
+  const Refusal refusal(
+      bed, [](const auto& request) { return request.query().query().has_check_records(); }, Errc::bad_message);
+  const auto report = report_on(bed);
+  EXPECT_THAT(report.unchecked, testing::Not(testing::Contains(testing::HasSubstr("older than"))));
+  EXPECT_THAT(kinds_in(report), testing::Not(testing::IsEmpty()));
+}
+
+TEST(VerifyBlocks, WalksTheTreeIfNodesAreTooOldToCheckTheirRecords) {
+  BlockBed bed({}, {.arc_bits = 0, .level = 7});
   bed.write_file();
   bed.drop(Disposal::erase);
   for (const auto code : {Errc::bad_message, Errc::not_permitted}) {

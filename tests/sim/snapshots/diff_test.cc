@@ -181,14 +181,25 @@ TEST(SnapshotDiff, FailsIfASnapshotIsRemovedHalfWay) {
   }
 }
 
-TEST(SnapshotDiff, WalksForOlderNodesAndForTooManyNames) {
+TEST(SnapshotDiff, WalksAfterARefusalOnlyIfTheRingIsOld) {
+  for (const std::uint32_t level : {7U, kLevelCurrent})
+    for (const auto code : {Errc::bad_message, Errc::not_permitted}) {
+      ShellBed bed({.arc_bits = 2, .level = level});
+      bed.sh("mkdir dir/a; write dir/a/f 1; snapshot dir old; chmod dir; chmod dir/a/f");
+      const DiffOptions options{.dir = bed.dir, .older = bed.taken.at("old").cut(), .enough = 2};
+      const Refusal refusal(bed, [](const auto& request) { return request.query().query().has_list_changes(); }, code);
+      if (level == 7)
+        EXPECT_EQ(diff_lines(bed, options), "M. Ma/f");
+      else
+        EXPECT_EQ(Bed::call(bed.near, [&](FileSystem& files) { return diff_trees(files.client(), options); }).code(),
+                  code);
+    }
+}
+
+TEST(SnapshotDiff, WalksForTooManyNames) {
   ShellBed bed;
   bed.sh("mkdir dir/a; write dir/a/f 1; snapshot dir old; chmod dir; chmod dir/a/f");
   DiffOptions options{.dir = bed.dir, .older = bed.taken.at("old").cut(), .enough = 2};
-  for (const auto code : {Errc::bad_message, Errc::not_permitted}) {
-    const Refusal refusal(bed, [](const auto& request) { return request.query().query().has_list_changes(); }, code);
-    EXPECT_EQ(diff_lines(bed, options), "M. Ma/f");
-  }
   options.names_max = 1;
   EXPECT_EQ(Bed::call(bed.near, [&](FileSystem& files) { return list_changed_names(files.client(), options); }).code(),
             Errc::not_supported);

@@ -39,8 +39,7 @@ awaitable<Result<void>> withdraw(RingClient& client, wire::Invite invite) {
   wire::Operation operation;
   operation.mutable_keys()->set_withdraw(invite.hash());
   const auto done = co_await change_members(client, std::move(operation));
-  // Nodes of earlier versions do not know the change, and may take it for one that needs a higher role.
-  if (!done) co_return needs_upgrade(done.error());
+  if (!done) co_return co_await client.explain_refusal(0, feature::kTokenWithdrawal, done.error());
   fmt::print("token {}, created by {}, is withdrawn\n", id_of(invite), printable(invite.invited_by()));
   co_return Result<void>();
 }

@@ -39,6 +39,11 @@ bool changes_attributes(const wire::Step& step) {
   return (step.has_set_attr() && !step.set_attr().has_flags()) || step.has_set_xattr() || step.has_remove_xattr();
 }
 
+awaitable<bool> is_unsupported(Client& client, Ino dir, Feature needed, Error refusal) {
+  const auto error = co_await client.explain_refusal(client.arc_of_ino(dir), needed, std::move(refusal));
+  co_return error.code == Errc::not_supported;
+}
+
 }  // namespace
 
 // ---- New directories ----
@@ -63,8 +68,7 @@ awaitable<void> Delegations::acquire_new(Ino dir) {
   step.mutable_own()->set_version(inode.attr().version());
   const auto asked = answers_.asking();
   const auto answer = co_await client_.transact(transaction_of(client_, dir, std::move(step)), 0);
-  if (answer.code() == Errc::bad_message) {
-    // A ring of level 5 has no delegations.
+  if (!answer && co_await is_unsupported(client_, dir, feature::kDelegations, answer.error())) {
     suspended_until_ = client_.runtime().now() + kUpgradeCheckEvery;
     co_return;
   }
@@ -225,7 +229,8 @@ awaitable<void> Delegations::request(std::vector<Ino> dirs, std::uint32_t entrie
   const auto start = begin_read(first);
   auto answer = co_await client_.transact(transaction, 0);
   answers_.changed(transaction);
-  if (answer.code() == Errc::bad_message || (answer && static_cast<Errc>(answer->error()) == Errc::stale))
+  if (answer ? static_cast<Errc>(answer->error()) == Errc::stale
+             : co_await is_unsupported(client_, first, feature::kAnyDelegation, answer.error()))
     old_ring_until_ = client_.runtime().now() + kUpgradeCheckEvery;
   if (!answer) co_return;
   DelegatedRecords::Dropped unused;
@@ -274,8 +279,8 @@ awaitable<std::optional<wire::DelegatedPage>> Delegations::read_page(Ino dir, wi
   wire::Query query;
   read.add_dirs(dir);
   *query.mutable_read_delegated() = std::move(read);
-  auto answer = co_await client_.query(client_.arc_of_ino(dir), std::move(query));
-  if (answer.code() == Errc::bad_message) old_ring_until_ = client_.runtime().now() + kUpgradeCheckEvery;
+  auto answer = co_await client_.query(client_.arc_of_ino(dir), std::move(query), feature::kAnyDelegation);
+  if (answer.code() == Errc::not_supported) old_ring_until_ = client_.runtime().now() + kUpgradeCheckEvery;
   if (!answer || answer->pages().empty()) co_return std::nullopt;
   co_return std::move(*answer->mutable_pages(0));
 }
