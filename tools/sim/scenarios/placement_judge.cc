@@ -200,7 +200,8 @@ void PlacementJudge::check_claims(const Health& health) {
   auto all = stored();
   for (const auto& [block, live] : live_) {
     const auto name = name_of(block);
-    const auto claim = health.arcs[name.table.arc()].only(name.table.storage_class()).blocks;
+    const auto arc = health.arcs[name.table.arc()].only(name.table.storage_class());
+    const auto claim = arc.classes.empty() ? arc.blocks : arc.classes.front().blocks;
     const auto table = ring_.table(name.table);
     if (!claim || !table) continue;
     const auto quorum =
