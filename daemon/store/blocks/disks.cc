@@ -135,9 +135,7 @@ awaitable<Result<std::vector<std::string>>> Disks::load(std::vector<std::string>
     const auto& now = disks_.at(static_cast<DiskNumber>(record.number()))->record();
     return (record.size() == 0 && now.size() != 0) || record.has_tag() != now.has_tag();
   });
-  // A device of which nothing is known is looked at again at the next start.
-  const bool has_first_tag = first().record().tag().name() != kHddTag || !first().record().tag().is_guess();
-  if (has_changed || has_news || (has_first_tag && !known.has_first_tag()))
+  if (has_changed || has_news || !known.has_first_tag())
     if (const auto saved = co_await save(); !saved && has_changed) co_return saved.error();
   CO_TRY_VOID(co_await first().space());
   co_return fresh;

@@ -189,7 +189,6 @@ wire::Answer expire(State& state, const wire::Expire& operation) {
 // ---- Queries ----
 
 wire::TrashUsage trash_usage(const Records& records) {
-  const auto of_first_list = load_trash_usage(records, kDefaultClass);
   wire::TrashUsage usage;
   const auto all = keys_with_prefix("z");
   // Each scan finds the oldest entry of the next list that has any.
@@ -203,7 +202,7 @@ wire::TrashUsage trash_usage(const Records& records) {
           part.set_storage_class(number);
           next = number + 1;
         }
-      const auto kept = part.storage_class() == 0 ? of_first_list : load_trash_usage(records, part.storage_class());
+      const auto kept = load_trash_usage(records, part.storage_class());
       part.set_inodes(files_of(kept));
       part.set_bytes(bytes_of(kept));
       part.set_oldest(oldest);
