@@ -66,6 +66,10 @@ enum class Errc : std::uint16_t {
 
 /// Short stable name for logs and JSON: "timed_out".
 std::string_view name_of(Errc code);
+/// A question about an inode or a name gets these errors if somebody has removed it since it was listed.
+constexpr bool removed_meanwhile(Errc code) {
+  return code == Errc::not_found || code == Errc::bad_handle;
+}
 /// The errno a program gets. Total over Errc (a switch without default).
 int errno_of(Errc code);
 

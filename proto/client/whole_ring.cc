@@ -219,7 +219,7 @@ awaitable<Result<std::vector<wire::QuotaUsage>>> list_quotas(Client& client) {
       std::ranges::move(*page.mutable_quota_usage(), std::back_inserter(quotas));
       for (int i = page.quota_usage_size(); i < page.quotas_size(); ++i) {
         const auto sum = co_await read_sum(client, page.quotas(i));
-        if (sum.code() == Errc::not_found || sum.code() == Errc::bad_handle) continue;
+        if (removed_meanwhile(sum.code())) continue;
         CO_TRY_VOID(sum);
         *quotas.emplace_back().mutable_directory() = sum->inode().attr();
         *quotas.back().mutable_sum() = sum->sum();

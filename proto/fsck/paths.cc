@@ -61,7 +61,7 @@ class PlaceFinder {
     query.mutable_get_inode()->set_ino(ino);
     query.mutable_get_inode()->set_parent_only(true);
     auto answer = co_await arcs_.ask(client_.arc_of_ino(ino), std::move(query));
-    if (is_removed(answer.code())) co_return std::optional<wire::Inode>();
+    if (removed_meanwhile(answer.code())) co_return std::optional<wire::Inode>();
     if (!answer) co_return answer.error();
     co_return std::optional(std::move(*answer->mutable_inode()));
   }
@@ -70,7 +70,7 @@ class PlaceFinder {
   awaitable<Result<std::string>> name_at(wire::Attr attr, std::uint64_t cut) {
     DirectoryReader reader(client_, cut);
     const auto page = co_await reader.read_page(attr.parent(), attr.name_hash(), 1);
-    if (is_removed(page.code())) co_return std::string();
+    if (removed_meanwhile(page.code())) co_return std::string();
     if (!page) co_return page.error();
     const auto entry = std::ranges::find(page->entries(), attr.ino(), &wire::DirEntry::ino);
     co_return entry == page->entries().end() ? std::string() : entry->name();
@@ -98,7 +98,7 @@ class PlaceFinder {
       Result<std::string> name = std::string();
       if (is_kept) name = co_await name_in_trash(inode->attr());
       if (is_linked && inode->attr().has_name_hash()) name = co_await name_at(inode->attr(), 0);
-      if (!name && !is_removed(name.code())) co_return name.error();
+      if (!name && !removed_meanwhile(name.code())) co_return name.error();
       if (!name || name->empty() || !seen.insert(ino).second)
         co_return Place{place.area == Area::trash ? Area::trash : Area::unknown};
       place.path.insert(0, "/" + *name);

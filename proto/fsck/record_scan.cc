@@ -99,7 +99,7 @@ class RecordScan {
       const auto read = co_await for_each_map_page(arcs_, {.ino = entry.ino(), .to = kFileBytesMax},
                                                    [this](const Extents& extents) { return check_extents(extents); });
       if (ends_check(read.code())) co_return read;
-      if (!read && !is_removed(read.code())) arcs_.give_up(arc, read.error());
+      if (!read && !removed_meanwhile(read.code())) arcs_.give_up(arc, read.error());
       co_return Result<void>();
     };
     co_return co_await at_once(client_.runtime(), static_cast<std::size_t>(page.entries.size()), kMapsReadAtOnce,

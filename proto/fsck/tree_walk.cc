@@ -22,7 +22,8 @@ awaitable<Result<wire::QueryAnswer>> read_page(ArcQueries& arcs, DirectoryReader
   if (failed != arcs.failed().end()) co_return failed->second;
   for (int attempt = 1;; ++attempt) {
     auto page = co_await reader.read_page(dir, hash, kDirEntriesPerPageMax);
-    const bool is_final = page || is_removed(page.code()) || ends_check(page.code()) || page.code() == Errc::elsewhere;
+    const bool is_final =
+        page || removed_meanwhile(page.code()) || ends_check(page.code()) || page.code() == Errc::elsewhere;
     if (is_final || attempt == kDirPageAttempts) co_return page;
   }
 }
@@ -39,7 +40,7 @@ awaitable<Result<void>> walk_tree(ArcQueries& arcs,
     for (std::uint64_t hash = 0; hash <= kNameHashMax;) {
       const auto page = co_await read_page(arcs, reader, dir, hash);
       if (ends_check(page.code())) co_return page.error();
-      if (!page && !is_removed(page.code())) arcs.give_up(arcs.client().arc_of_ino(dir), page.error());
+      if (!page && !removed_meanwhile(page.code())) arcs.give_up(arcs.client().arc_of_ino(dir), page.error());
       if (!page) break;
       for (const auto& entry : page->entries())
         if (entry.type() == wire::FILE_DIRECTORY && seen.insert(entry.ino()).second)
@@ -74,7 +75,7 @@ awaitable<Result<bool>> is_in_map(ArcQueries& arcs, std::string block, std::opti
         is_named = is_named || std::ranges::count(extents, block, &wire::Extent::block) > 0;
         co_return Result<void>();
       });
-  if (!read && !is_removed(read.code())) co_return read.error();
+  if (!read && !removed_meanwhile(read.code())) co_return read.error();
   co_return is_named;
 }
 

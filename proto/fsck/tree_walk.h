@@ -9,10 +9,6 @@
 
 namespace chordfs::fsck {
 
-inline bool is_removed(Errc code) {
-  return code == Errc::not_found || code == Errc::bad_handle;
-}
-
 struct DirectoryPage {
   const std::string& path;  ///< That of the root is empty.
   const google::protobuf::RepeatedPtrField<wire::DirEntry>& entries;

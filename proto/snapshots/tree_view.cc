@@ -14,10 +14,6 @@ namespace {
 constexpr std::size_t kInodesReadAtOnce = 8;
 /// A question costs about as much as so many entries of a listing.
 constexpr std::uint64_t kEntriesPerQuestion = 50;
-
-bool is_removed(Errc code) {
-  return code == Errc::bad_handle || code == Errc::not_found;
-}
 }  // namespace
 
 std::string path_below(const std::string& dir, const std::string& name) {
@@ -44,7 +40,7 @@ awaitable<Result<std::optional<wire::QueryAnswer>>> TreeView::ask_about(std::uin
   query.set_at(cut_);
   query.set_at_dir(top_);
   auto answer = co_await client_.query(client_.arc_of_ino(ino), std::move(query));
-  if (is_removed(answer.code())) co_return std::optional<wire::QueryAnswer>();
+  if (removed_meanwhile(answer.code())) co_return std::optional<wire::QueryAnswer>();
   if (!answer) co_return answer.error();
   if (meter_) CO_TRY_VOID(co_await meter_(answer->ByteSizeLong()));
   co_return std::optional(*std::move(answer));
@@ -66,7 +62,7 @@ awaitable<Result<wire::QueryAnswer>> TreeView::page(std::uint64_t dir, std::uint
   auto answer = co_await directories_.query(std::move(query));
   if (answer && meter_) CO_TRY_VOID(co_await meter_(answer->ByteSizeLong()));
   // Programs may remove a live directory while it is read.
-  if (cut_ != 0 || !is_removed(answer.code())) co_return answer;
+  if (cut_ != 0 || !removed_meanwhile(answer.code())) co_return answer;
   wire::QueryAnswer empty;
   empty.set_end(true);
   co_return empty;

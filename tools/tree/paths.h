@@ -47,11 +47,6 @@ awaitable<Result<void>> for_each_entry(FileSystem& files, Ino dir, EachEntry eac
 /// All entries by name, each with its attributes. Those that are removed meanwhile are left out.
 awaitable<Result<std::map<std::string, wire::Attr>>> read_entries(FileSystem& files, Ino dir);
 
-/// A walk through the tree meets these errors when a program has removed what it had listed.
-inline bool removed_meanwhile(Errc code) {
-  return code == Errc::not_found || code == Errc::bad_handle;
-}
-
 /// These are mkdir and mkdir -p.
 awaitable<Result<void>> make_directory(FileSystem& files, std::string path);
 awaitable<Result<void>> make_with_parents(FileSystem& files, std::string path);

@@ -131,7 +131,7 @@ awaitable<Result<bool>> SnapshotTaker::mark(std::uint64_t dir, bool has_snapshot
   step.set_as_of(as_of);
   const auto answer = accepted(co_await client_.operate(arc, std::move(operation)));
   const auto code = answer.code();
-  if (code == Errc::not_found || code == Errc::bad_handle || code == Errc::not_directory) co_return false;
+  if (removed_meanwhile(code) || code == Errc::not_directory) co_return false;
   if (!answer) co_return answer.error();
   co_return true;
 }

@@ -169,7 +169,7 @@ awaitable<Result<void>> Splitter::flush_times(ArcNumber arc, std::uint64_t dir) 
 
 awaitable<Result<void>> Splitter::tell_home(std::uint64_t dir, wire::Operation operation) {
   auto told = accepted(co_await client_.operate(client_.arc_of_ino(dir), std::move(operation)));
-  const bool gone = told.code() == Errc::not_found || told.code() == Errc::bad_handle;
+  const bool gone = removed_meanwhile(told.code());
   co_return told || gone ? Result<void>() : told.error();
 }
 

@@ -185,8 +185,7 @@ awaitable<wire::Answer> Transactions::check_ancestors(std::uint64_t moved, std::
     query.mutable_get_inode()->set_ino(at);
     query.mutable_get_inode()->set_parent_only(true);
     auto answer = co_await client_.query(client_.arc_of_ino(at), std::move(query));
-    if (answer.code() == Errc::bad_handle || answer.code() == Errc::not_found)
-      co_return refusal(Errc::not_found, "the target directory was removed");
+    if (removed_meanwhile(answer.code())) co_return refusal(Errc::not_found, "the target directory was removed");
     if (!answer) co_return refusal(Errc::locked, answer.error().text());
     at = answer->inode().attr().parent();
   }

@@ -30,8 +30,7 @@ awaitable<Result<void>> Partitions::learn(Ino dir, std::optional<std::uint64_t> 
   query.mutable_read_partitions()->set_dir(dir);
   if (missing) query.mutable_read_partitions()->set_missing(*missing);
   auto listed = co_await query_partitions(client_, std::move(query));
-  const bool gone =
-      listed.code() == Errc::not_found || listed.code() == Errc::bad_handle || listed.code() == Errc::not_directory;
+  const bool gone = removed_meanwhile(listed.code()) || listed.code() == Errc::not_directory;
   if (!listed && !gone) co_return listed.error();
   known_.put(dir, gone ? PartitionList() : *std::move(listed));
   co_return Result<void>();

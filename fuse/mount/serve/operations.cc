@@ -214,7 +214,7 @@ awaitable<void> Operations::create(Request request, Ino dir, std::string name, N
     if (made.code() != Errc::exists || (info.flags & O_EXCL)) co_return request.fail(made.error());
     auto opened = co_await open_existing(request, dir, name, info.flags);
     // Yet another mount has removed it.
-    if (opened.code() == Errc::not_found || opened.code() == Errc::bad_handle) continue;
+    if (removed_meanwhile(opened.code())) continue;
     if (!opened) co_return request.fail(opened.error());
     // At ESTALE the kernel walks the path again, but only once.
     if (!*opened) co_return request.finish(ESTALE);

@@ -49,7 +49,7 @@ awaitable<Result<bool>> outdate_partition_notes(Client& client, Ino dir) {
   query.mutable_read_partitions()->set_dir(dir);
   const auto listed = co_await client.query(client.arc_of_ino(dir), query);
   // The arc does not know a directory that is still in the journal.
-  if (listed.code() == Errc::bad_handle || listed.code() == Errc::not_found) co_return false;
+  if (removed_meanwhile(listed.code())) co_return false;
   CO_TRY_VOID(listed);
   wire::Step step;
   query.mutable_find_partitions()->set_dir(dir);

@@ -66,7 +66,7 @@ awaitable<Result<FoundTree>> walk_tree(FileSystem& files) {
       if (entry.type == wire::FILE_DIRECTORY) ++tree.nodes[dir].directories;
       if (met) continue;
       auto attr = co_await files.get_attributes(entry.ino);
-      if (attr.code() == Errc::bad_handle || attr.code() == Errc::not_found) {
+      if (removed_meanwhile(attr.code())) {
         tree.violations.push_back(
             fmt::format("{} in {:x} is a name without its inode {:x}", entry.name, dir, entry.ino));
         tree.nodes.erase(entry.ino);

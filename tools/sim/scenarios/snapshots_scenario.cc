@@ -199,7 +199,7 @@ class SnapshotsScenario {
       const auto counted_before = counted_;
       if (!co_await take(files, name)) continue;
       const auto picture = co_await read(files, name);
-      if (picture.code() == Errc::not_found || picture.code() == Errc::bad_handle)
+      if (removed_meanwhile(picture.code()))
         stage_.ring().violation("R6, R7: a snapshot lacks something: " + picture.error().text());
       if (!picture) continue;
       judge(*picture, counted_before);

@@ -111,9 +111,7 @@ class Program {
   void end_sync(Ino ino, const Result<void>& done);
   awaitable<void> sleep(Duration time) { co_await run_.ring.world().runtime().sleep(time); }
   /// Returns true if the error says that the inode is gone, and it may be.
-  bool is_gone(const Inode& inode, Errc code) {
-    return (code == Errc::bad_handle || code == Errc::not_found) && model_.may_be_gone(inode);
-  }
+  bool is_gone(const Inode& inode, Errc code) { return removed_meanwhile(code) && model_.may_be_gone(inode); }
 
   // file_calls.cc
   awaitable<void> on_file(Call call, Open& open);

@@ -170,7 +170,7 @@ awaitable<Result<void>> Classes::set_and_apply(Ino dir) {
     co_return co_await cli::set_directory_class(files, dir, number, is_own);
   });
   // The directory may be gone, or still in the journal of the mount that has made it.
-  if (dir != run_.top && (done.code() == Errc::not_found || done.code() == Errc::bad_handle)) co_return Result<void>();
+  if (dir != run_.top && removed_meanwhile(done.code())) co_return Result<void>();
   CO_TRY_VOID(done);
   co_return co_await apply({.dir = run_.top, .path = "/top", .ignores_health = rng_.chance(0.3)});
 }

@@ -32,7 +32,7 @@ bool is_above(const Listing& all, std::string path, Ino ino) {
 }
 
 bool is_lost(const Result<wire::Attr>& attr) {
-  return attr ? attr->nlink() == 0 : attr.code() == Errc::bad_handle || attr.code() == Errc::not_found;
+  return attr ? attr->nlink() == 0 : removed_meanwhile(attr.code());
 }
 
 awaitable<Result<Listing>> list_tree(FileSystem& files, Ino top, Damage damage = Damage::none) {

@@ -160,7 +160,7 @@ bool Failures::is_allowed(const Loss& loss) {
          excuse(incidents_.find(Cause::blocks_dropped, kAnyMount, now), clause::kConflict, ino) ||
          (mount_.options().timeout == 0s && excuse(incidents_.outage(kAnyMount, now), clause::kSoftClose, ino)) ||
          (mount_.is_unmounting() && excuse(silence, clause::kUnmount, ino)) ||
-         ((why.code == Errc::bad_handle || why.code == Errc::not_found) && may_be_purged(ino));
+         (removed_meanwhile(why.code) && may_be_purged(ino));
 }
 
 void Failures::check_sync(Ino ino, Moment begun, Errc code) {
