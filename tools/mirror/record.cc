@@ -88,6 +88,14 @@ bool is_held_for(const wire::Mirror& mirror, const wire::Hold& hold) {
                            : hold.owner() == owner_of_holds(mirror.secret());
 }
 
+awaitable<Result<void>> release_holds(RingClient& source, const wire::RingSettings& settings,
+                                      const wire::Mirror& mirror, std::set<std::uint64_t> keep) {
+  for (const auto& hold : settings.holds())
+    if (is_held_for(mirror, hold) && !keep.contains(hold.snapshot().id()))
+      CO_TRY_VOID(co_await remove_snapshot(source, hold.snapshot(), holder_of(mirror)));
+  co_return Result<void>();
+}
+
 awaitable<Result<wire::Snapshot>> take_named(RingClient& client, Ino dir, std::string stem, SnapshotHolder holder) {
   constexpr int kNamesTried = 8;
   for (int tried = 1;; ++tried) {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,6 +34,9 @@ bool is_same_source(const wire::Mirror::Source& a, const wire::Mirror::Source& b
 
 wire::ChangeSnapshots::Holder holder_of(const wire::Mirror& mirror);
 bool is_held_for(const wire::Mirror& mirror, const wire::Hold& hold);
+/// Removes the snapshots that the source's settings hold for the mirror, except those with the identifiers in `keep`.
+awaitable<Result<void>> release_holds(RingClient& source, const wire::RingSettings& settings,
+                                      const wire::Mirror& mirror, std::set<std::uint64_t> keep = {});
 
 /// Takes a snapshot whose name has this stem (history.h).
 awaitable<Result<wire::Snapshot>> take_named(RingClient& client, Ino dir, std::string stem, SnapshotHolder holder = {});

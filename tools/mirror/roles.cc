@@ -76,13 +76,6 @@ awaitable<Result<void>> end_secondary(Site& site, Ino dir, Command command, cons
   });
 }
 
-awaitable<Result<void>> release_holds(RingClient& source, const wire::Mirror& mirror) {
-  CO_TRY(const auto settings, co_await read_settings(source));
-  for (const auto& hold : settings.holds())
-    if (is_held_for(mirror, hold)) CO_TRY_VOID(co_await remove_snapshot(source, hold.snapshot(), holder_of(mirror)));
-  co_return Result<void>();
-}
-
 /// The source may be lost, so its errors do not stop the command.
 awaitable<void> leave_source(Site& site, const wire::RingSettings& settings, Command command, Ended& ended) {
   const auto& record = ended.record;
@@ -93,7 +86,10 @@ awaitable<void> leave_source(Site& site, const wire::RingSettings& settings, Com
   const Error key_in_use{Errc::busy, "another mirror of the same source needs the key"};
   bool are_released = command != Command::rm && record.ending() != wire::Mirror::REMOVED;
   ended.keys = co_await site.primaries.connect(record, [&](RingClient& source) -> awaitable<Result<void>> {
-    if (!are_released) CO_TRY_VOID(co_await release_holds(source, record));
+    if (!are_released) {
+      CO_TRY(const auto settings, co_await read_settings(source));
+      CO_TRY_VOID(co_await release_holds(source, settings, record));
+    }
     are_released = true;
     co_return shares_key ? key_in_use : co_await retire_keys(source, record);
   });

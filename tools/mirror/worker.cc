@@ -401,12 +401,8 @@ awaitable<Result<void>> Worker::release_source_snapshots(RingClient& source) {
   CO_TRY(const auto settings, co_await read_settings(source));
   // The holds must be older than any of a later worker, which this checks.
   CO_TRY(const auto verifier, co_await live_verifier());
-  for (const auto& hold : settings.holds()) {
-    const auto id = hold.snapshot().id();
-    if (is_held_for(record_, hold) && id != record_.committed().snapshot().id() && id != verifier.source())
-      CO_TRY_VOID(co_await remove_snapshot(source, hold.snapshot(), holder_of(record_)));
-  }
-  co_return Result<void>();
+  std::set keep{record_.committed().snapshot().id(), verifier.source()};
+  co_return co_await release_holds(source, settings, record_, std::move(keep));
 }
 
 }  // namespace chordfs::mirror
