@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "proto/base/text/printable.h"
+#include "proto/base/text/words.h"
 
 namespace chordfs {
 
@@ -169,36 +170,43 @@ double part_left_by_others(const ClusterMap& map, const StoredBytes& stored, Cla
   return taken < weight ? 1 - (taken / weight) : 0;
 }
 
-Result<void> check_shrinking_class(const Outlook& before, const Outlook& after) {
+struct Shortfall {
+  Errc code = Errc::ok;
+  std::string what = {}, advice = {};
+};
+
+Shortfall shortfall_of(const Outlook& before, const Outlook& after) {
   const auto layout = after.layout;
   const bool loses_nodes = after.nodes < before.nodes;
   const auto* const node = after.tag.empty() ? "a node" : "a node with such a disk";
   // --force cannot help here, because no node could take the shards.
   if (loses_nodes && (!after.has_enough_nodes() || (after.nodes == 0 && !after.tag.empty())))
     return {Errc::invalid,
-            fmt::format("{} and only {} would remain: add one first, or change the {}",
+            fmt::format("{} and only {} would remain",
                         layout.is_coded()
                             ? fmt::format("the erasure code {} needs {} nodes,", layout.text(), layout.width())
                             : "its blocks need a node,",
-                        after.nodes,
+                        after.nodes),
+            fmt::format("add one first, or change the {}",
                         after.class_name.empty() ? "code with chordfs coding" : "class with chordfs class change")};
   if (loses_nodes && after.nodes < after.replicas)
     return {Errc::not_permitted,
-            fmt::format("{} node{} would remain, too few for {} replicas: add one first, or use --force", after.nodes,
-                        after.nodes == 1 ? "" : "s", after.replicas)};
+            fmt::format("{} would remain, too few for {} replicas", count_text(after.nodes, "node"), after.replicas),
+            "add one first, or use --force"};
   if (layout.is_coded() && after.shards_per_host > std::max<std::size_t>(layout.parity, before.shards_per_host))
-    return {Errc::not_permitted, fmt::format("one host would have {} fragments of a block, more than the erasure "
-                                             "code {} can lose: add a host first, or use --force",
-                                             after.shards_per_host, layout.text())};
+    return {Errc::not_permitted,
+            fmt::format("one host would have {} fragments of a block, more than the erasure code {} can lose",
+                        after.shards_per_host, layout.text()),
+            "add a host first, or use --force"};
   if (layout.is_coded() && exposes_data(before.safety, after.safety))
-    return {Errc::not_permitted, fmt::format("{}: add {} there first, or use --force",
-                                             fmt::join(given_up(before.safety, after.safety), ", and "), node)};
+    return {Errc::not_permitted, fmt::format("{}", fmt::join(given_up(before.safety, after.safety), ", and ")),
+            fmt::format("add {} there first, or use --force", node)};
   if (!after.has_enough_space() && (loses_nodes || after.usable_bytes < before.usable_bytes))
     return {Errc::not_permitted,
-            fmt::format("the other {} have space for {} MiB of files, but the {} holds {} MiB of files: add a node or "
-                        "a disk first, or use --force",
+            fmt::format("the other {} have space for {} MiB of files, but the {} holds {} MiB of files",
                         loses_nodes ? "nodes" : "disks", after.usable_bytes >> 20U,
-                        after.class_name.empty() ? "ring" : "class", after.file_bytes >> 20U)};
+                        after.class_name.empty() ? "ring" : "class", after.file_bytes >> 20U),
+            "add a node or a disk first, or use --force"};
   return {};
 }
 
@@ -259,15 +267,17 @@ Outlook Outlook::of(const ClusterMap& map, const StoredBytes& stored, ClassNumbe
           .tag = printable(class_tag(map.classes, number))};
 }
 
-Result<void> check_shrinking(const ClusterMap& before, const ClusterMap& after, const StoredBytes& stored) {
+Result<void> check_shrinking(const ClusterMap& before, const ClusterMap& after, const StoredBytes& stored,
+                             std::string_view advice) {
   Result<void> worst;
   for (ClassNumber number = 0; number < count_classes(after.classes); ++number) {
     const auto outlook = Outlook::of(after, stored, number);
-    const auto checked = check_shrinking_class(Outlook::of(before, stored, number), outlook);
-    if (checked || worst.code() == checked.code() || worst.code() == Errc::invalid) continue;
+    const auto lack = shortfall_of(Outlook::of(before, stored, number), outlook);
+    if (lack.code == Errc::ok || worst.code() == lack.code || worst.code() == Errc::invalid) continue;
     const auto subject = fmt::format("class {} on {} disks: ", outlook.class_name,
                                      outlook.tag.empty() ? kAllDisks : std::string_view(outlook.tag));
-    worst = Error{checked.code(), (number == kDefaultClass ? "" : subject) + checked.error().context};
+    worst = Error{lack.code, fmt::format("{}{}: {}", number == kDefaultClass ? "" : subject, lack.what,
+                                         advice.empty() ? lack.advice : advice)};
   }
   return worst;
 }

@@ -65,8 +65,10 @@ struct Outlook {
 };
 
 /// Checks a change that takes nodes or disks away, for every class.
-/// Errors: invalid if some blocks would have no place at all; not_permitted, which --force may override.
-Result<void> check_shrinking(const ClusterMap& before, const ClusterMap& after, const StoredBytes& stored);
+/// Errors: invalid if some blocks would have no place at all; not_permitted, which --force may override. `advice`
+/// replaces what the error would advise.
+Result<void> check_shrinking(const ClusterMap& before, const ClusterMap& after, const StoredBytes& stored,
+                             std::string_view advice = {});
 
 /// Returns a phrase for each failure that the ring would no longer survive.
 std::vector<std::string> given_up(const Safety& before, const Safety& after);

@@ -403,13 +403,13 @@ awaitable<Result<Disks::Veto>> BlockService::veto_for_classes(wire::DiskRequest:
   co_return Disks::Veto([this, before, stored, kind, force]() -> Result<void> {
     auto after = before;
     after.find(options_.self.node())->tags = store_.disks().tag_spaces();
-    const auto allowed = check_shrinking(before, after, stored);
-    if (!allowed && kind == wire::DiskRequest::DRAIN && store_.disks().drains_last_of_tag()) {
-      const auto& why = allowed.error().context;
-      return {Errc::invalid, why.substr(0, why.rfind(':')) +
-                                 ", so the disk could not be emptied: add or tag another one "
-                                 "first, or unmount it and run chordfs disk forget"};
+    if (kind == wire::DiskRequest::DRAIN && store_.disks().drains_last_of_tag()) {
+      const auto allowed = check_shrinking(
+          before, after, stored,
+          "the disk could not be emptied, so add or tag another one first, or unmount it and run chordfs disk forget");
+      return allowed ? allowed : Error{Errc::invalid, allowed.error().context};
     }
+    const auto allowed = check_shrinking(before, after, stored);
     return force && allowed.code() == Errc::not_permitted ? Result<void>() : allowed;
   });
 }

@@ -301,7 +301,8 @@ void add_disk(Program& program) {
   sub.flag("--no-wait", asked->no_wait, "With drain and adopt: do not wait until the disk is empty, or checked");
   sub.flag("--force", asked->force,
            "With forget: proceed even if the disk may hold the only replicas of blocks. With adopt: accept a disk that "
-           "does not name its ring. With tag and drain: leave a storage class too few nodes or too little space");
+           "does not name its ring. With tag, and with drain unless it is the node's last disk of its tag: leave a "
+           "storage class too few nodes or too little space");
   sub.flag("--tags", asked->tags, "With ls: show the tags, also if the ring has no storage classes");
 }
 
