@@ -5,6 +5,7 @@
 
 #include "proto/base/text/printable.h"
 #include "proto/base/text/utf8.h"
+#include "proto/base/text/words.h"
 #include "proto/overview/domains.h"
 #include "proto/overview/health.h"
 
@@ -43,14 +44,10 @@ std::string_view quorum_text(const Health& health) {
 }
 
 std::string arcs_text(std::size_t count) {
-  return fmt::format("{} arc{}", count, count == 1 ? "" : "s");
+  return count_text(count, "arc");
 }
 
 namespace {
-std::string nodes_text(std::size_t count) {
-  return fmt::format("{} node{}", count, count == 1 ? "" : "s");
-}
-
 /// Rings too small for what they were made for, in plain words; empty for others.
 std::vector<std::string> of_a_small_ring(const Health& health) {
   auto nodes = health.nodes.size();
@@ -61,7 +58,7 @@ std::vector<std::string> of_a_small_ring(const Health& health) {
   if (!one_voter) return {};
   if (health.replicas == 1)
     return {fmt::format("{}, and the ring keeps one replica, as with --replicas 1: losing a node loses its data",
-                        nodes_text(nodes))};
+                        count_text(nodes, "node"))};
   if (nodes > 2) return {};
   return {"2 nodes: each arc has one voting replica; its replica on the other node cannot take over automatically",
           "if either node is down, the arcs that it leads are unavailable; add a third node to avoid that"};
@@ -80,7 +77,7 @@ void add_coding(const Health& health, std::vector<std::string>& lines) {
   const auto survived = health.classes.empty() ? health.data_survives() : health.classes.front().data_survives;
   const auto served = health.classes.empty() ? health.can_lose() : health.classes.front().can_lose;
   lines.push_back(fmt::format("erasure code {}: data survives the loss of {}{}", layout.text(),
-                              survived == 0 ? "no node" : nodes_text(static_cast<std::size_t>(survived)),
+                              survived == 0 ? "no node" : count_text(static_cast<std::size_t>(survived), "node"),
                               served < survived
                                   ? fmt::format("; files stay available through the loss of {}, because metadata and "
                                                 "small blocks need a majority of their replicas",
@@ -99,7 +96,7 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
   auto without = health.count(ArcHealth::Copies::no_majority);
   int can_lose = health.can_lose();
   if (can_lose > 0) {
-    lines.push_back(fmt::format("you can lose any {} now", nodes_text(static_cast<std::size_t>(can_lose))));
+    lines.push_back(fmt::format("you can lose any {} now", count_text(static_cast<std::size_t>(can_lose), "node")));
   } else if (without > 0 && health.full() > 0 && std::ranges::all_of(health.nodes, &NodeHealth::answers)) {
     lines.push_back(fmt::format("{} cannot be read or changed until the disks have free space", arcs_text(without)));
   } else if (without > 0) {
@@ -145,7 +142,7 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
     lines.push_back(fmt::format("{} cannot copy blocks: {}", printable(stall.node), printable(stall.why)));
   if (auto full = health.full(); full > 0)
     lines.push_back(fmt::format("the disk{} of {} {} full: delete files, add nodes, or give {} more disk space",
-                                full == 1 ? "" : "s", nodes_text(full), full == 1 ? "is" : "are",
+                                full == 1 ? "" : "s", count_text(full, "node"), full == 1 ? "is" : "are",
                                 full == 1 ? "it" : "them"));
   return lines;
 }

@@ -25,6 +25,12 @@ Priority priority_of(const ShardTransfer& what) {
   if (what.need == Need::convert && what.shard.is_fragment()) return Priority::encode;
   return can_wait(what.need) ? Priority::move : Priority::repair;
 }
+
+Result<void> check_tag(const Disks& disks, TableId table) {
+  const auto tag = disks.tag_of(table);
+  if (disks.has_disk_for(tag)) return {};
+  return {Errc::disk_full, fmt::format("it has no working {}{}disk", tag, tag.empty() ? "" : " ")};
+}
 }  // namespace
 
 Fetcher::Fetcher(Runtime& runtime, BlockStore& store, TableCache& tables, BlockPeers& peers, BlockFinder& finder,
@@ -125,8 +131,8 @@ Result<void> Fetcher::check_disks(TableId table, Need need) const {
   if (disks.is_indexing())
     return {Errc::busy, "the node is still indexing an adopted disk, which may have these blocks"};
   TRY_VOID(disks.check_known(table));
+  TRY_VOID(check_tag(disks, table));
   const auto tag = disks.tag_of(table);
-  if (!disks.has_disk_for(tag)) return {Errc::disk_full, fmt::format("it has no working {} disk", tag)};
   if (!spares_writers_ || need == Need::drain) return {};
   if (disks.free(tag) >= disks.capacity(tag) / kWritersShareOneIn / (need == Need::urgent ? 2 : 1) + kBlockBytesMax)
     return {};
@@ -165,10 +171,8 @@ awaitable<Result<void>> Fetcher::fetch(TablePtr table, const BlockShards& block,
   const BlockName name{table->id, block.id, what.shard};
   const auto stored = co_await patiently([&] { return deleter_.store_unless_deleted(name, shard, priority_of(what)); });
   if (stored.code() != Errc::disk_full) co_return stored;
-  const auto tag = store_.disks().tag_of(table->id);
-  co_return Error{Errc::disk_full, tag.empty() || store_.disks().has_disk_for(tag)
-                                       ? "its disks are full"
-                                       : fmt::format("it has no working {} disk", tag)};
+  CO_TRY_VOID(check_tag(store_.disks(), table->id));
+  co_return Error{Errc::disk_full, "its disks are full"};
 }
 
 /// A node that has another fragment rebuilds a lost one, so only one fragment enters the node under repair.

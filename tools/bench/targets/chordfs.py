@@ -92,12 +92,13 @@ class Baseline(ChordFS):
 class Plain(ChordFS):
     """Only a ring that version 0.1 created runs without TLS, so that version's node creates the first store."""
     title = "ChordFS, no TLS"
-    programs = (*ChordFS.programs, str(_RELEASED / "d29bb0b/chordfs-node"))
+    first_node = str(_RELEASED / "d29bb0b/chordfs-node")
+    programs = (*ChordFS.programs, first_node)
     remedy = f"{ChordFS.remedy}; run tests/released/make.sh d29bb0b"
 
     def start(self) -> None:
         log = self.folder / "creator.log"
-        creator = start(log, self.programs[3], "6000", "--listen", self.address, "--data", self.folder / "data6000")
+        creator = start(log, self.first_node, "6000", "--listen", self.address, "--data", self.folder / "data6000")
         wait_until("version 0.1 serves", lambda: self._serves(creator, log))
         creator.terminate()
         creator.wait()

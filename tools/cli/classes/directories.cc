@@ -44,7 +44,7 @@ awaitable<Result<void>> warn_of_copies(Client& client, const Applied& applied, b
 
 awaitable<Result<void>> warn_of_space(Client& client, const Applied& applied) {
   CO_TRY(const auto statuses, co_await client.walk());
-  for (ClassNumber number = 0; number < kClassesMax; ++number)
+  for (ClassNumber number = 0; number < count_classes(classes_in(statuses)); ++number)
     if (const auto free = space_of(statuses, number).bytes_free; applied.bytes_into.at(number) > free)
       fmt::print(stderr, "Note: class {} has only {} free, and would get {}.\n",
                  class_name(classes_in(statuses), number), human(free), human(applied.bytes_into.at(number)));
