@@ -152,7 +152,7 @@ awaitable<void> Coherence::watch() {
       one = covered_.erase(one);
     }
     update_flushing();
-    core_.believed.tidy();
+    core_.kernel_cache.tidy();
     locks_.look_after_kept();
     for (const auto& [ino, inode] : core_.inodes.all())
       // The arc still takes this mount for the file's writer, but without a lease the mount may not hear that it is
@@ -216,17 +216,17 @@ bool Coherence::recalled(Recall recall) {
   const auto ino = recall.ino;
   const bool writing = recall.flushes();
   core_.answers.forget(ino);
-  const bool disbelieved = core_.believed.recalled(ino);
+  const bool has_expired = core_.kernel_cache.recalled(ino);
   // The mount may have dropped the delegation a moment ago, with changes still in the journal.
   const auto& journal = core_.delegations.journal();
   const bool owned = core_.delegations.recall(ino) || journal.has_inherited() || (writing && journal.is_dirty(ino));
   auto inode = core_.inodes.find(ino);
-  if (!inode) return disbelieved && !owned;
+  if (!inode) return has_expired && !owned;
   inode->contents.forget_xattrs();
   if (core_.inodes.has_kernel()) inode->pages.recalled(core_.runtime().now() + kRecallReadsMax);
   if (writing)
     inode->writer.recalled();
-  else if (!core_.inodes.has_kernel() && !owned && disbelieved)
+  else if (!core_.inodes.has_kernel() && !owned && has_expired)
     return true;
   inode->pages.recall_begins();
   asked_back_.emplace(ino, std::move(inode));
@@ -293,7 +293,7 @@ awaitable<bool> Coherence::await_flush(Ino ino, OneShot<bool> flushed) {
 /// Waits only for what programs were told is written. A write that is not acknowledged yet may itself wait for the
 /// mount that asks for the file: waiting for it here would deadlock.
 awaitable<void> Coherence::give_back_inode(Ino ino, bool writing) {
-  co_await core_.believed.wait_for(ino);
+  co_await core_.kernel_cache.wait_for(ino);
   auto found = asked_back_.find(ino);
   if (found == asked_back_.end()) co_return;
   auto inode = std::move(found->second);

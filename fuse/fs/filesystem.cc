@@ -231,11 +231,11 @@ awaitable<Result<void>> FileSystem::rename(Ino dir, std::string name, Ino to_dir
 awaitable<Result<wire::Attr>> FileSystem::get_attributes(Ino ino) {
   return impl_->attributes.get(ino);
 }
-Duration FileSystem::believable(const wire::Attr& attr, Ino dir, const std::string& name) {
+Duration FileSystem::entry_timeout(const wire::Attr& attr, Ino dir, const std::string& name) {
   return impl_->core.metadata.kernel_timeout(attr, dir, name);
 }
-bool FileSystem::is_rightly_believed(Ino ino) const {
-  return impl_->core.believed.holds(ino);
+bool FileSystem::is_kernel_cache_valid(Ino ino) const {
+  return impl_->core.kernel_cache.holds(ino);
 }
 awaitable<Result<wire::Attr>> FileSystem::set_attributes(Ino ino, SetAttributes set, CallNumber call) {
   if (impl_->has_happened(call)) return impl_->resumption.answer_with_attr(call);

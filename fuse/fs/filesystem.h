@@ -80,10 +80,10 @@ class FileSystem {
   awaitable<Result<wire::Attr>> get_attributes(Ino ino);
   /// After lookup(), get_attributes() or read_directory(): for how long the caller may use the answer again without
   /// asking. `dir`, `name`: the answer also says that the inode has this name. Another mount that changes either has to
-  /// wait for so long (fuse/fs/cache/believed.h).
-  Duration believable(const wire::Attr& attr, Ino dir = 0, const std::string& name = {});
+  /// wait for so long (fuse/fs/cache/kernel_cache.h).
+  Duration entry_timeout(const wire::Attr& attr, Ino dir = 0, const std::string& name = {});
   /// What the caller believes of this inode is still right.
-  bool is_rightly_believed(Ino ino) const;
+  bool is_kernel_cache_valid(Ino ino) const;
   awaitable<Result<wire::Attr>> set_attributes(Ino ino, SetAttributes set, CallNumber call = 0);
   /// Files, directories, links, devices: `exists` if the name is taken. A set-gid parent hands its group down, and to
   /// directories the bit as well; a parent's default access control list takes the place of the umask.

@@ -330,10 +330,10 @@ TEST_F(Budgets, RmdirDoesNotWaitForTheKernelAfterTheParentHasLostItsDelegation) 
   run([this](FileSystem& files) -> awaitable<Result<void>> {
     CO_TRY_VOID(co_await files.make(dirs.back(), "empty", kNewDirectory, {}));
     CO_TRY(const auto before, co_await files.lookup(dirs.back(), "empty"));
-    EXPECT_GT(files.believable(before, dirs.back(), "empty"), Duration());
+    EXPECT_GT(files.entry_timeout(before, dirs.back(), "empty"), Duration());
     CO_TRY_VOID(co_await files.rename(dirs.back(), name_of(0), kRootIno, "moved", Rename::plain));
     CO_TRY(const auto after, co_await files.lookup(dirs.back(), "empty"));
-    EXPECT_EQ(files.believable(after, dirs.back(), "empty"), Duration());
+    EXPECT_EQ(files.entry_timeout(after, dirs.back(), "empty"), Duration());
     co_return co_await files.remove_directory(dirs.back(), "empty");
   });
 }

@@ -6,7 +6,7 @@
 #include <deque>
 #include <numeric>
 
-#include "fuse/fs/cache/believed.h"
+#include "fuse/fs/cache/kernel_cache.h"
 #include "proto/base/at_once.h"
 #include "proto/client/block_client.h"
 #include "proto/wire/posix/lock_ranges.h"
@@ -444,10 +444,10 @@ TEST_F(SharingBudgets, ARenameBetweenDirectoriesDoesNotWaitForTheKernel) {
     CO_TRY_VOID(co_await files.get_attributes(to.ino()));
     co_await files.client().runtime().sleep(kLeaseRound);
     CO_TRY(const auto found, co_await files.lookup(dir, "file"));
-    EXPECT_EQ(files.believable(found, dir, "file"), fs::kBelievedFor);
+    EXPECT_EQ(files.entry_timeout(found, dir, "file"), fs::kEntryTimeout);
     const auto begun = ring.world().now();
     CO_TRY_VOID(co_await files.rename(dir, "file", to.ino(), "file", Rename::plain));
-    EXPECT_LT(ring.world().now() - begun, fs::kBelievedMax * 2 / 3);
+    EXPECT_LT(ring.world().now() - begun, fs::kEntryLifetimeMax * 2 / 3);
     co_return Result<void>();
   });
 }

@@ -52,7 +52,7 @@ class Core {
 
  public:
   Answers answers;
-  Believed believed{client, answers};
+  KernelCache kernel_cache{client, answers};
   Lookups lookups;
   BlockCache blocks{client, sizes.block_bytes};
   PrefetchBudget prefetches{sizes.block_bytes / 2};

@@ -30,7 +30,7 @@ bool MetadataStore::is_leased(Ino dir) const {
 }
 
 Duration MetadataStore::kernel_timeout(const wire::Attr& attr, Ino dir, const std::string& name) {
-  if (!snapshots_.has(attr.ino())) return believed_.tell(attr, dir, name);
+  if (!snapshots_.has(attr.ino())) return kernel_cache_.grant(attr, dir, name);
   return snapshots_.is_list(attr.ino()) || snapshots_.is_list(dir) ? Duration() : kSnapshotBelievedFor;
 }
 

@@ -31,7 +31,7 @@ class MetadataStore {
     Memos& memos;
     Partitions& partitions;
     Answers& answers;
-    Believed& believed;
+    KernelCache& kernel_cache;
     DirtyData& dirty;
     WritebackErrors& errors;
     AbandonedCalls& abandoned;
@@ -44,7 +44,7 @@ class MetadataStore {
         memos_(parts.memos),
         partitions_(parts.partitions),
         answers_(parts.answers),
-        believed_(parts.believed),
+        kernel_cache_(parts.kernel_cache),
         dirty_(parts.dirty),
         errors_(parts.errors),
         abandoned_(parts.abandoned),
@@ -100,7 +100,7 @@ class MetadataStore {
   Memos& memos_;
   Partitions& partitions_;
   Answers& answers_;
-  Believed& believed_;
+  KernelCache& kernel_cache_;
   DirtyData& dirty_;
   WritebackErrors& errors_;
   AbandonedCalls& abandoned_;

@@ -452,10 +452,10 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, std::op
 }
 
 awaitable<void> Namespace::cover_moved_dentry(Ino ino, Ino from, EntryPlace to) {
-  if (core_.believed.follow_move(ino, to)) co_return;
+  if (core_.kernel_cache.follow_move(ino, to)) co_return;
   // A rename across arcs brings no lease, but a lookup does.
   if (core_.metadata.is_leased(to.dir)) std::ignore = co_await attributes_.entry(to);
-  if (!core_.believed.follow_move(ino, to)) co_await core_.believed.wait_after_move(ino, from);
+  if (!core_.kernel_cache.follow_move(ino, to)) co_await core_.kernel_cache.wait_after_move(ino, from);
 }
 
 awaitable<Result<void>> Namespace::check_ancestors(RenameAsk ask, Found source, Found target) {

@@ -101,11 +101,11 @@ struct stat stat_of(const wire::Attr& attr, ShownAs as) {
   return out;
 }
 
-double attribute_timeout(Duration believable) {
-  return std::max(kAttributeTimeoutSeconds, std::chrono::duration<double>(believable).count());
+double attribute_timeout(Duration ttl) {
+  return std::max(kAttributeTimeoutSeconds, std::chrono::duration<double>(ttl).count());
 }
 
-fuse_entry_param entry_of(const wire::Attr& attr, Duration believable, ShownAs as) {
+fuse_entry_param entry_of(const wire::Attr& attr, Duration ttl, ShownAs as) {
   fuse_entry_param entry{};
   entry.ino = as.node != 0 ? as.node : attr.ino();
   // A kernel that still refers to a removed directory takes it for dead. By another generation it knows that the
@@ -113,8 +113,8 @@ fuse_entry_param entry_of(const wire::Attr& attr, Duration believable, ShownAs a
   // The kernel has given the top of the mount generation 0.
   entry.generation = entry.ino == kRootIno ? 0 : generation_of(attr);
   entry.attr = stat_of(attr, as);
-  entry.attr_timeout = attribute_timeout(believable);
-  entry.entry_timeout = std::chrono::duration<double>(believable).count();
+  entry.attr_timeout = attribute_timeout(ttl);
+  entry.entry_timeout = std::chrono::duration<double>(ttl).count();
   return entry;
 }
 

@@ -12,12 +12,12 @@
 
 namespace chordfs::mount {
 
-/// In seconds, how long the kernel may answer from memory: names and attributes for as long as they are `believable`;
+/// In seconds, how long the kernel may answer from memory: names and attributes for as long as they are `ttl`;
 /// each path walk asks for all other names. Attributes for one tick of the
 /// kernel's clock at least (a millisecond, rounded up): what came with a name is still good when the same system call
 /// wants it. So fstat(2) of a directory that is not leased may show what was so one tick ago; stat(2) of a path never
 /// does, and files are asked for each time.
-double attribute_timeout(Duration believable);
+double attribute_timeout(Duration ttl);
 /// Inode numbers are never reused, so one generation does.
 inline constexpr std::uint64_t kGeneration = 1;
 inline std::uint64_t generation_of(const wire::Attr& attr) {
@@ -38,7 +38,7 @@ struct ShownAs {
 };
 
 struct stat stat_of(const wire::Attr& attr, ShownAs as = {});
-fuse_entry_param entry_of(const wire::Attr& attr, Duration believable = {}, ShownAs as = {});
+fuse_entry_param entry_of(const wire::Attr& attr, Duration ttl = {}, ShownAs as = {});
 
 /// From the `to_set` bits of a SETATTR. ctime is left out: the ring sets it.
 SetAttributes changes_of(const struct stat& wanted, int to_set);

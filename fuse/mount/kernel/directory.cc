@@ -24,9 +24,9 @@ std::size_t entries_max(Listing listing, std::size_t bytes_max) {
 
 }  // namespace
 
-bool EntryBuffer::add(const DirectoryEntry& entry, Duration believable, Ino st_ino) {
+bool EntryBuffer::add(const DirectoryEntry& entry, Duration ttl, Ino st_ino) {
   fuse_entry_param param{};
-  if (listing_ == Listing::attributes && entry.attr) param = entry_of(*entry.attr, believable);
+  if (listing_ == Listing::attributes && entry.attr) param = entry_of(*entry.attr, ttl);
   // Node id 0 (no attributes) tells the kernel that this entry is a name only. d_ino and d_type come from `attr`.
   param.attr.st_ino = st_ino != 0 ? st_ino : entry.ino;
   param.attr.st_mode = type_bits(entry.type);
@@ -77,10 +77,11 @@ awaitable<Result<std::string>> Directory::read(Listing listing, std::uint64_t co
   // A smaller size must reach the kernel under the inode's lock (page_cache/kernel_sizes.h).
   for (auto& entry : page_)
     if (listing == Listing::attributes && files_.is_writable(entry.ino)) entry.attr.reset();
-  const auto believable = [&](const DirectoryEntry& entry) {
-    return listing == Listing::attributes && entry.attr ? files_.believable(*entry.attr, ino_, entry.name) : Duration();
+  const auto ttl = [&](const DirectoryEntry& entry) {
+    return listing == Listing::attributes && entry.attr ? files_.entry_timeout(*entry.attr, ino_, entry.name)
+                                                        : Duration();
   };
-  while (*at < page_.size() && out.add(page_[*at], believable(page_[*at]), files_.st_ino_of(page_[*at].ino))) ++*at;
+  while (*at < page_.size() && out.add(page_[*at], ttl(page_[*at]), files_.st_ino_of(page_[*at].ino))) ++*at;
   co_return std::move(out).take();
 }
 

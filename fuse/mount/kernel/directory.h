@@ -27,7 +27,7 @@ class EntryBuffer {
 
   /// False, and nothing added, once it is full. Attributes are passed on if the listing wants them and the entry has
   /// them; otherwise the kernel looks the entry up when it needs them.
-  bool add(const DirectoryEntry& entry, Duration believable = {}, Ino st_ino = 0);
+  bool add(const DirectoryEntry& entry, Duration ttl = {}, Ino st_ino = 0);
   bool empty() const { return bytes_.empty(); }
   std::string take() && { return std::move(bytes_); }
 

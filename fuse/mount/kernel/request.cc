@@ -67,9 +67,9 @@ void Request::finish(const Result<void>& result) {
   finish();
 }
 
-void Request::entry(const Result<wire::Attr>& attr, Duration believable, ShownAs as) {
+void Request::entry(const Result<wire::Attr>& attr, Duration ttl, ShownAs as) {
   if (!attr) return fail(attr.error());
-  auto entry = entry_of(*attr, believable, as);
+  auto entry = entry_of(*attr, ttl, as);
   // An answer that nobody waits for any more the kernel does not take.
   if (fuse_reply_entry(take(), &entry) == 0) note_entry(entry);
 }
@@ -79,11 +79,11 @@ void Request::directory_entry(Ino ino, std::uint64_t generation) {
   if (fuse_reply_entry(take(), &entry) == 0) inodes_->looked_up(ino, dir_, entry_);
 }
 
-void Request::attributes(const Result<wire::Attr>& attr, Duration believable, ShownAs as) {
+void Request::attributes(const Result<wire::Attr>& attr, Duration ttl, ShownAs as) {
   if (!attr) return fail(attr.error());
   auto stat = stat_of(*attr, as);
   // Who asks for a file's attributes has it open, and others may write it.
-  const auto timeout = attr->type() == wire::FILE_REGULAR ? 0 : attribute_timeout(believable);
+  const auto timeout = attr->type() == wire::FILE_REGULAR ? 0 : attribute_timeout(ttl);
   if (statx_device_ < 0) return (void)fuse_reply_attr(take(), &stat, timeout);
   reply_statx(statx_device_, number_, stat, attr->born(), timeout);
   fuse_reply_none(take());

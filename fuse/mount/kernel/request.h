@@ -105,11 +105,11 @@ class Request {
   }
   /// Success, or the error.
   void finish(const Result<void>& result);
-  /// `believable`: as FileSystem::believable() says.
-  void entry(const Result<wire::Attr>& attr, Duration believable = {}, ShownAs as = {});
+  /// `ttl`: as FileSystem::entry_timeout() says.
+  void entry(const Result<wire::Attr>& attr, Duration ttl = {}, ShownAs as = {});
   /// Confirms a dentry of this directory for one use, without attributes.
   void directory_entry(Ino ino, std::uint64_t generation);
-  void attributes(const Result<wire::Attr>& attr, Duration believable = {}, ShownAs as = {});
+  void attributes(const Result<wire::Attr>& attr, Duration ttl = {}, ShownAs as = {});
   /// attributes() is to reply as to a FUSE_STATX, which libfuse cannot, directly on this device.
   void expect_statx(int device) { statx_device_ = device; }
   void link_target(const Result<std::string>& target);

@@ -73,7 +73,7 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
     if (answer == MovedNames::Answer::entry_without_name) request.forget_name();
   }
   if (request.has_name()) moved_names_.found(thread, attr->ino());
-  request.entry(attr, files_.believable(*attr, dir, name), shown_as(attr->ino()));
+  request.entry(attr, files_.entry_timeout(*attr, dir, name), shown_as(attr->ino()));
 }
 
 awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle handle) {
@@ -97,7 +97,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
     if (may_raise) co_await sizes_.raise(ino, false);
     inodes_.note_size(ino, attr->size());
   }
-  request.attributes(attr, attr ? files_.believable(*attr) : Duration(), shown_as(ino));
+  request.attributes(attr, attr ? files_.entry_timeout(*attr) : Duration(), shown_as(ino));
 }
 
 awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttributes set, Handle handle) {
@@ -298,7 +298,7 @@ awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, 
   if (opened->unchanged && !(info.flags & (O_ACCMODE | O_NOATIME))) files_.accessed(ino);
   // The kernel got the attributes when it looked the name up, and another mount may have changed them since. From here
   // on this mount hears of such changes.
-  if (!files_.is_rightly_believed(ino)) invalidator_.forget_attributes(ino);
+  if (!files_.is_kernel_cache_valid(ino)) invalidator_.forget_attributes(ino);
   co_await invalidator_.settle(ino);
   if (!request.opened(info)) co_await release_handle(ino, opened->handle);
 }

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "fuse/fs/cache/believed.h"
+#include "fuse/fs/cache/kernel_cache.h"
 #include "fuse/fs/core/transactions.h"
 #include "tests/fuse/fs/leased_client.h"
 #include "tests/sim/coherence/lock_bed.h"
@@ -145,7 +145,7 @@ TEST_F(LeasedAnswers, HoldUpEachRecallAndEachUnleasedMoveUntilTheLastDentryHasEx
   auto cache = new_cache();
   const auto found = answer_to(query_for("file"));
   cache.keep(query_for("file"), found, cache.asking(), 0);
-  fs::Believed kernel(client_, cache);
+  fs::KernelCache kernel(client_, cache);
   for (int i = 0; i < 3; ++i) {
     ASSERT_EQ(kernel.tell(found.attr(), dir, "file"), 4ms);
     wait(20ms);

@@ -186,7 +186,7 @@ TEST(KernelDentry, ExpiresBeforeAChangeOfAnotherMountReturns) {
     LockBed bed;
     const auto target = Bed::make(bed.far, bed.dir, "target", kNewDirectory);
     const auto attr = Bed::lookup(bed.far, bed.dir, "file").value();
-    ASSERT_EQ(Bed::files_of(bed.far).believable(attr, bed.dir, "file"), 4ms);
+    ASSERT_EQ(Bed::files_of(bed.far).entry_timeout(attr, bed.dir, "file"), 4ms);
     const auto took = bed.time_of([&] {
       if (how == "file") return bed.set(bed.near, {.mode = 0600});
       if (how == "new directory")
@@ -202,12 +202,12 @@ TEST(KernelDentry, NeverOutlastsItsLease) {
   LockBed bed;
   auto& files = Bed::files_of(bed.far);
   const auto attr = Bed::lookup(bed.far, bed.dir, "file").value();
-  ASSERT_EQ(files.believable(attr, bed.dir, "file"), 4ms);
-  EXPECT_EQ(files.believable(attr, bed.dir, "another"), 0s);
+  ASSERT_EQ(files.entry_timeout(attr, bed.dir, "file"), 4ms);
+  EXPECT_EQ(files.entry_timeout(attr, bed.dir, "another"), 0s);
   const auto stamp = files.client().lease_stamp(0);
   bed.far.cut_off();
   while (files.client().holds(0, stamp, 20ms)) bed.wait(1ms);
-  EXPECT_EQ(files.believable(attr, bed.dir, "file"), 0s);
+  EXPECT_EQ(files.entry_timeout(attr, bed.dir, "file"), 0s);
 }
 
 TEST(KernelDentry, IsNotGrantedForAnAnswerThatHasBecomeOld) {
@@ -221,8 +221,8 @@ TEST(KernelDentry, IsNotGrantedForAnAnswerThatHasBecomeOld) {
       attr = Bed::lookup(bed.far, bed.dir, "new").value();
     }
     const auto current = Bed::lookup(bed.far, bed.dir, "file").value();
-    EXPECT_EQ(Bed::files_of(bed.far).believable(attr, bed.dir, "file"), 0s);
-    EXPECT_EQ(Bed::files_of(bed.far).believable(current, bed.dir, "file"), 4ms);
+    EXPECT_EQ(Bed::files_of(bed.far).entry_timeout(attr, bed.dir, "file"), 0s);
+    EXPECT_EQ(Bed::files_of(bed.far).entry_timeout(current, bed.dir, "file"), 4ms);
   }
 }
 

@@ -101,7 +101,7 @@ TEST_F(ReturnedDelegation, LetsNobodyChangeAFileThatTheKernelStillCaches) {
   ASSERT_TRUE(getattr(near, kRootIno));
   const auto attr = mknod(far, {dir, "cached"}).value();
   wait(1s);
-  ASSERT_EQ(files_of(far).believable(attr, dir, "cached"), 4ms);
+  ASSERT_EQ(files_of(far).entry_timeout(attr, dir, "cached"), 4ms);
   const auto took = time_of([&] {
     set_dirsync();
     setattr(near, attr.ino(), {.mode = 0600});

@@ -145,7 +145,8 @@ TEST_F(NameRaces, ADentryThatTheKernelHasMovedExpiresBeforeItsDirectoryChanges) 
       for (const auto& place : {cached, other}) make(far, place.dir, place.name);
       ASSERT_TRUE(getattr(near, other.dir));
       wait(1s);
-      ASSERT_EQ(files_of(far).believable(lookup(far, cached.dir, cached.name).value(), cached.dir, cached.name), 4ms);
+      ASSERT_EQ(files_of(far).entry_timeout(lookup(far, cached.dir, cached.name).value(), cached.dir, cached.name),
+                4ms);
       const auto took = time_of([&] {
         EXPECT_EQ(move(far, is_source ? cached : other, is_source ? other : cached, Rename::exchange), Errc::ok);
         make(near, other.dir, "made");

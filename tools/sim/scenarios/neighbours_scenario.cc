@@ -127,7 +127,7 @@ class Neighbours {
         const auto attr = co_await find(files);
         if (!attr && attr.code() != Errc::not_found) continue;
         shown = !attr ? Stage::removed : attr->uid() == 1 ? Stage::changed : Stage::made;
-        const auto believable = attr ? files.believable(*attr, dir_, "file") : Duration();
+        const auto believable = attr ? files.entry_timeout(*attr, dir_, "file") : Duration();
         if (believable > Duration()) until = runtime.now() + believable + rng_.between({}, 20ms);
       }
       if (shown < at_least) co_return ring_.violation("N7: a kernel shows a file as it was before a change");

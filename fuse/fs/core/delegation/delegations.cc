@@ -47,7 +47,7 @@ Delegations::Delegations(const Parts& parts)
       tasks_(parts.tasks),
       records_(parts.records),
       answers_(parts.answers),
-      believed_(parts.believed),
+      kernel_cache_(parts.kernel_cache),
       inodes_(parts.inodes),
       dirty_(parts.dirty),
       errors_(parts.errors),
@@ -270,7 +270,7 @@ awaitable<Result<void>> Delegations::release_touched(const wire::Transaction& tr
   for (const auto ino : records_.touched_by(transaction)) {
     auto dropped = records_.drop(ino);
     if (keeps_names && dropped.directories.empty()) {
-      believed_until_ = std::max(believed_until_, believed_.until(ino));
+      kernel_caches_until_ = std::max(kernel_caches_until_, kernel_cache_.until(ino));
       invalidate(ino);
     } else {
       release_early(std::move(dropped));
@@ -332,9 +332,9 @@ bool Delegations::recall(Ino ino) {
 void Delegations::release(DelegatedRecords::Dropped dropped) {
   // Once the arc has heard of this, others change these inodes without asking this mount, unless it has a lease.
   for (const auto& dir : dropped.directories)
-    if (!dir.leased) journal_.hold_until(believed_.until(dir.ino));
-  for (const auto file : dropped.files) journal_.hold_until(believed_.until(file));
-  if (!dropped.directories.empty()) journal_.hold_until(believed_until_);
+    if (!dir.leased) journal_.hold_until(kernel_cache_.until(dir.ino));
+  for (const auto file : dropped.files) journal_.hold_until(kernel_cache_.until(file));
+  if (!dropped.directories.empty()) journal_.hold_until(kernel_caches_until_);
   for (auto& transaction : transactions_of(std::move(dropped.steps))) journal_.add(std::move(transaction));
   for (const auto& dir : dropped.directories) invalidate(dir.ino);
   for (const auto file : dropped.files) invalidate(file);

@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "fuse/fs/cache/answers.h"
-#include "fuse/fs/cache/believed.h"
 #include "fuse/fs/cache/delegated_records.h"
+#include "fuse/fs/cache/kernel_cache.h"
 #include "fuse/fs/core/abandoned_calls.h"
 #include "fuse/fs/core/delegation/journal.h"
 #include "fuse/fs/core/delegation/policy.h"
@@ -41,7 +41,7 @@ class Delegations {
     Outcomes& outcomes;
     DelegatedRecords& records;
     Answers& answers;
-    Believed& believed;
+    KernelCache& kernel_cache;
     InodeTable& inodes;
     DirtyData& dirty;
     WritebackErrors& errors;
@@ -233,7 +233,7 @@ class Delegations {
   TaskGroup& tasks_;
   DelegatedRecords& records_;
   Answers& answers_;
-  Believed& believed_;
+  KernelCache& kernel_cache_;
   InodeTable& inodes_;
   DirtyData& dirty_;
   WritebackErrors& errors_;
@@ -245,8 +245,8 @@ class Delegations {
   bool has_forgotten_ = false;  ///< Arcs may record delegations of this session that this process does not know.
   Time suspended_until_{};
   Lru<Ino, wire::Inode> new_directories_{kDirectoriesMax};
-  Time old_ring_until_{};  ///< The ring delegates only new directories, but it may be upgraded meanwhile.
-  Time believed_until_{};  ///< Until then the kernel may cache a file that was dropped without its directory.
+  Time old_ring_until_{};       ///< The ring delegates only new directories, but it may be upgraded meanwhile.
+  Time kernel_caches_until_{};  ///< Until then the kernel may cache a file that was dropped without its directory.
   DelegationPolicy policy_;
   Ino last_opened_in_ = 0;            ///< A file without its inline data was last opened in this directory.
   std::uint64_t local_in_a_row_ = 0;  ///< So many changes were applied locally since the last synchronous one.
