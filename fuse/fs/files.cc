@@ -26,7 +26,7 @@ constexpr Duration kLockAgainAfter = 1ms, kLockAgainAfterMax = 81ms;
 
 class WriteInProgress {
  public:
-  WriteInProgress(Runtime& runtime, Writership& writer) : runtime_(runtime), writer_(writer) {
+  WriteInProgress(Runtime& runtime, WriteDelegation& writer) : runtime_(runtime), writer_(writer) {
     writer_.write_begins(runtime_.now());
   }
   WriteInProgress(const WriteInProgress&) = delete;
@@ -34,7 +34,7 @@ class WriteInProgress {
 
  private:
   Runtime& runtime_;
-  Writership& writer_;
+  WriteDelegation& writer_;
 };
 
 /// What came along with an open, if it is the whole map of the file.

@@ -20,7 +20,7 @@ class PendingBlocks;
 struct Purpose {
   CallNumber call = 0;         ///< This call has happened.
   Ino ino = 0;                 ///< What it has made, or written.
-  std::uint64_t written = 0;   ///< The file's WrittenMemos up to this number are not needed any more.
+  std::uint64_t written = 0;   ///< The file's WriteRecords up to this number are not needed any more.
   std::uint64_t copied = 0;    ///< The result of the call, if it is copy_file_range(2).
   bool write_through = false;  ///< The call may take a lock, or has O_DSYNC. The journal does not acknowledge it.
   std::shared_ptr<PendingBlocks> pending = nullptr;  ///< The transaction is a commit that names these blocks.

@@ -1,6 +1,6 @@
 #pragma once
-// WrittenMemos: a memo of each write to one file that no commit covers yet, in their order. To do them again gives what
-// is unsent. Owner: InodeState. Thread: the Runtime's.
+// WriteRecords has a handoff record of each write to one file that no commit covers yet, in order. Replaying them
+// restores the file's dirty data. Owner: InodeState. Thread: the Runtime's.
 
 #include <cstdint>
 #include <list>
@@ -9,7 +9,7 @@
 
 namespace chordfs::fs {
 
-class WrittenMemos {
+class WriteRecords {
  public:
   void add(Memo memo);
   const std::list<Memo>& all() const { return memos_; }

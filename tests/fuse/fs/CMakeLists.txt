@@ -6,7 +6,7 @@ chordfs_test(fs_test
 
 # The parts that decide by themselves: without a ring, without a mount.
 chordfs_test(fs_parts_test
-  SOURCES core/appending_test.cc core/background_commit_test.cc core/failures_test.cc core/inode_locks_test.cc core/kernel_pages_test.cc core/policy_test.cc core/writership_test.cc core/writing_test.cc
+  SOURCES core/appending_test.cc core/background_commit_test.cc core/failures_test.cc core/inode_locks_test.cc core/kernel_pages_test.cc core/policy_test.cc core/write_delegation_test.cc core/writing_test.cc
     data/upload_window_test.cc
     data/capacity_test.cc data/commit_plan_test.cc handoff/memos_test.cc cache/known_contents_test.cc cache/listings_test.cc cache/lookups_test.cc
     cache/rope_test.cc

@@ -15,7 +15,7 @@
 #include "fuse/fs/core/inode/inode_locks.h"
 #include "fuse/fs/core/inode/kernel_pages.h"
 #include "fuse/fs/core/inode/waiting_writes.h"
-#include "fuse/fs/core/inode/writership.h"
+#include "fuse/fs/core/inode/write_delegation.h"
 #include "fuse/fs/core/inode/writing.h"
 #include "fuse/fs/handoff/written.h"
 #include "proto/base/task.h"
@@ -46,9 +46,9 @@ struct InodeState {
   Writing writing;
   std::optional<ClassNumber> dirty_class;  ///< DirtyData counts the dirty data for it.
   WaitingWrites waiting_writes;
-  WrittenMemos written;
+  WriteRecords written;
   Appending appending;
-  Writership writer;
+  WriteDelegation writer;
   Semaphore committing{1};  ///< Changes of contents and size, one after the other.
   BackgroundCommit background_commit;
   FlushProgress progress;

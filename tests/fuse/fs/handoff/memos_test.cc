@@ -94,7 +94,7 @@ TEST_F(MemosTest, MemoryThatStaysUnusedIsGivenBackOnce) {
 }
 
 TEST_F(MemosTest, OfWritesEndUpToACommitOrAfterAFailedWrite) {
-  WrittenMemos written;
+  WriteRecords written;
   for (std::uint64_t offset = 0; offset < 6; offset += 2) {
     memo::Head head;
     head.mutable_written()->set_offset(offset);

@@ -1,7 +1,7 @@
 #pragma once
-// Writership: whether this mount is a file's writer (proto/GLOSSARY.md), and so may keep what its programs write until
-// another mount asks for the file. Pure: what the arc says, and what time it is, comes from Core and Coherence.
-// Owner: InodeState. Thread: the Runtime's.
+// WriteDelegation tracks whether this mount holds a file's write delegation, and so may cache its programs' writes
+// until another mount asks for the file. It is pure: Core and Coherence pass in the time and what the arc says. Owner:
+// InodeState. Thread: the Runtime's.
 
 #include <algorithm>
 #include <cstdint>
@@ -17,7 +17,7 @@ inline constexpr Duration kWriterIdleAfter = 2ms;
 /// A handover costs far more if it has to store blocks, so a program with large writes may pause for longer.
 inline constexpr Duration kBulkWriterIdleAfter = 10ms;
 
-class Writership {
+class WriteDelegation {
  public:
   /// The arc has named the file's writer. `since`: if that is this mount, the file's version when it became the writer.
   /// `lease`: the stamp of the lease under which this mount hears when another one wants the file; 0: it might not

@@ -1,12 +1,12 @@
-#include "fuse/fs/core/inode/writership.h"
+#include "fuse/fs/core/inode/write_delegation.h"
 
 #include <gtest/gtest.h>
 
 namespace chordfs::fs {
 
 namespace {
-TEST(Writership, OnlyTheWriterKeepsWhatItWrites) {
-  Writership writer;
+TEST(WriteDelegation, OnlyTheWriterKeepsWhatItWrites) {
+  WriteDelegation writer;
   writer.named(std::nullopt, 7);
   EXPECT_EQ(writer.lease(), 0) << "another mount writes the file";
   writer.named(3, 7);
@@ -14,8 +14,8 @@ TEST(Writership, OnlyTheWriterKeepsWhatItWrites) {
   EXPECT_EQ(writer.since(), 3);
 }
 
-TEST(Writership, ARecallEndsKeepingUntilEverythingIsGivenBack) {
-  Writership writer;
+TEST(WriteDelegation, ARecallEndsKeepingUntilEverythingIsGivenBack) {
+  WriteDelegation writer;
   writer.named(3, 7);
   writer.recalled();
   writer.recalled();
@@ -29,15 +29,15 @@ TEST(Writership, ARecallEndsKeepingUntilEverythingIsGivenBack) {
   EXPECT_EQ(writer.lease(), 7);
 }
 
-TEST(Writership, TheEndIsToldOnce) {
-  Writership writer;
+TEST(WriteDelegation, TheEndIsToldOnce) {
+  WriteDelegation writer;
   writer.named(3, 7);
   EXPECT_EQ(writer.end(), 3);
   EXPECT_EQ(writer.end(), 0);
 }
 
-TEST(Writership, IsForWhoCommitsTwice) {
-  Writership writer;
+TEST(WriteDelegation, IsForWhoCommitsTwice) {
+  WriteDelegation writer;
   EXPECT_FALSE(writer.may_go_on()) << "most files are written once";
   writer.committed();
   EXPECT_TRUE(writer.may_go_on());
@@ -46,8 +46,8 @@ TEST(Writership, IsForWhoCommitsTwice) {
   EXPECT_FALSE(writer.may_go_on()) << "another mount waits for the file";
 }
 
-TEST(Writership, TheCommitAfterTheFlushAsksAgain) {
-  Writership writer;
+TEST(WriteDelegation, TheCommitAfterTheFlushAsksAgain) {
+  WriteDelegation writer;
   writer.named(5, 7);
   writer.note_cached_write();
   writer.recalled();
@@ -56,8 +56,8 @@ TEST(Writership, TheCommitAfterTheFlushAsksAgain) {
   EXPECT_TRUE(writer.may_go_on()) << "it waits in the leader's queue";
 }
 
-TEST(Writership, AWriterThatPausesBacksOffUntilItBursts) {
-  Writership writer;
+TEST(WriteDelegation, AWriterThatPausesBacksOffUntilItBursts) {
+  WriteDelegation writer;
   Time now{};
   const auto write_after = [&](Duration pause) {
     writer.write_begins(now += pause);
