@@ -11,7 +11,7 @@ chordfs_library(chordfs_node
   SOURCES belongs.cc decommission.cc node.cc node_placement.cc node_relay.cc node_requests.cc
     auth/key_list.cc auth/key_service.cc auth/session_owners.cc
     background/garbage.cc background/name_walk.cc background/outboxes.cc background/ring_level.cc
-    background/sum_carrier.cc background/trash.cc
+    background/usage_propagator.cc background/trash.cc
     blocks/adoption.cc blocks/block_finder.cc blocks/block_peers.cc blocks/block_requests.cc blocks/block_service.cc
     blocks/block_writer.cc blocks/deleter.cc blocks/fetcher.cc blocks/findings.cc blocks/range_read.cc
     blocks/surveyor.cc blocks/table_cache.cc blocks/table_keeper.cc

@@ -4,7 +4,7 @@
 #include "proto/tree/admin/catalog_records.h"
 #include "proto/tree/data/cuts.h"
 #include "proto/tree/lifetime/file_locks.h"
-#include "proto/tree/lifetime/lock_sheets.h"
+#include "proto/tree/lifetime/lock_pages.h"
 #include "proto/tree/records/history.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/shares.h"
@@ -152,7 +152,7 @@ bool is_record(std::string_view key, std::string_view value) {
     case 'F':
       return is_file_lock(key, value);
     case 'H':
-      return LockSheets::is_sheet(key, value);
+      return LockPages::is_page(key, value);
     case 'G':
       return rest == 2 * kNumber && (value.empty() || value.size() == kNumber);
     case 'V':

@@ -1,7 +1,7 @@
 #pragma once
 // TreeService: answers what clients ask of arcs led here: transactions, queries, sessions, open files. What the leader
 // of an arc does without being asked is done by its parts: Transactions, SessionWatch, Outboxes, Splitter, Trash,
-// SumCarrier, NameWalk, SnapshotTaker, Trimmer.
+// UsagePropagator, NameWalk, SnapshotTaker, Trimmer.
 //
 // Owner: Node. Thread: the Runtime's.
 // Errors: not_owner; busy when a transaction of others held what was asked for longer than it may take; session_closed;
@@ -14,8 +14,8 @@
 #include "daemon/node/auth/session_owners.h"
 #include "daemon/node/background/name_walk.h"
 #include "daemon/node/background/outboxes.h"
-#include "daemon/node/background/sum_carrier.h"
 #include "daemon/node/background/trash.h"
+#include "daemon/node/background/usage_propagator.h"
 #include "daemon/node/sessions/inode_queue.h"
 #include "daemon/node/sessions/leases.h"
 #include "daemon/node/sessions/lock_revoker.h"
@@ -193,7 +193,7 @@ class TreeService {
   Trash trash_;
   Outboxes outboxes_;
   Splitter splitter_;
-  SumCarrier sums_;
+  UsagePropagator sums_;
   NameWalk name_walk_;
   CutGate gate_;
   LiveCuts live_cuts_{client_, settings_};

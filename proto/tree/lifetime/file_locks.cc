@@ -7,7 +7,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/reached.h"
-#include "proto/tree/lifetime/lock_sheets.h"
+#include "proto/tree/lifetime/lock_pages.h"
 #include "proto/tree/lifetime/sessions.h"
 #include "proto/tree/records/keys.h"
 #include "proto/wire/limits.h"
@@ -60,11 +60,11 @@ bool scan_older(const Records& records, std::uint64_t ino, wire::FileLock::Kind 
   return more;
 }
 
-/// Those on sheets that overlap or meet the range, or perhaps do.
+/// Those on pages that overlap or meet the range, or perhaps do.
 bool scan_around(const Records& records, std::uint64_t ino, wire::FileLock::Kind kind, const LockRange& range,
                  const Visit& visit) {
   bool more = true;
-  LockSheets(ino, kind).scan(records, range.start == 0 ? 0 : range.start - 1, [&](const wire::FileLock& lock) {
+  LockPages(ino, kind).scan(records, range.start == 0 ? 0 : range.start - 1, [&](const wire::FileLock& lock) {
     if (lock.start() <= range.end + 1) return more = visit(lock);
     // Whatever ends behind this one and begins before it would overlap it, and nothing may overlap an exclusive one.
     return lock.type() == wire::FileLock::SHARED;
@@ -100,7 +100,7 @@ void erase_below(MutableRecords& records, const std::string& prefix) {
 void drop(MutableRecords& records, std::uint64_t ino, std::optional<std::uint64_t> session) {
   for (auto kind : kAllKinds) {
     erase_below(records, session ? file_locks_key(ino, kind, *session) : file_locks_key(ino, kind));
-    LockSheets(ino, kind).drop(records, session);
+    LockPages(ino, kind).drop(records, session);
   }
 }
 
@@ -112,21 +112,21 @@ void put(MutableRecords& records, std::uint64_t ino, const wire::FileLock& owner
   records.put(file_lock_key(ino, owner.kind(), owner.session(), owner.owner(), range.start), std::move(value));
 }
 
-/// How many locks the session has on sheets of the inode.
+/// How many locks the session has on pages of the inode.
 std::uint64_t noted(const Records& records, std::uint64_t ino, std::uint64_t session) {
   const auto value = records.get(locking_session_key(session, ino));
   return value && !value->empty() ? read_u64(*value) : 0;
 }
 
 /// Says in G that the session has locks on the inode, or that it has none.
-void note(MutableRecords& records, std::uint64_t ino, std::uint64_t session, std::uint64_t on_sheets) {
+void note(MutableRecords& records, std::uint64_t ino, std::uint64_t session, std::uint64_t on_pages) {
   const auto key = locking_session_key(session, ino);
   const auto before = records.get(key);
-  const bool holds = on_sheets > 0 || std::ranges::any_of(kAllKinds, [&](auto kind) {
+  const bool holds = on_pages > 0 || std::ranges::any_of(kAllKinds, [&](auto kind) {
                        return has_any(records, file_locks_key(ino, kind, session));
                      });
   std::string value;
-  if (on_sheets > 0) append_u64(value, on_sheets);
+  if (on_pages > 0) append_u64(value, on_pages);
   if (!holds && before) records.erase(key);
   if (holds && before != value) records.put(key, std::move(value));
 }
@@ -159,7 +159,7 @@ Around look_around(const Records& records, std::uint32_t level, std::uint64_t in
 
 bool owner_has_any(const Records& records, std::uint64_t ino, const wire::FileLock& owner) {
   bool found = false;
-  LockSheets(ino, owner.kind()).scan(records, 0, [&](const auto& held) { return !(found = same_owner(held, owner)); });
+  LockPages(ino, owner.kind()).scan(records, 0, [&](const auto& held) { return !(found = same_owner(held, owner)); });
   return found;
 }
 
@@ -185,19 +185,19 @@ wire::FileLock mapped_owner(std::uint64_t session) {
 }
 
 /// Gives the session its lock of the kind MAPPED, or takes that away with its last other lock. `count` is the number of
-/// its locks on sheets, and the new number is returned.
+/// its locks on pages, and the new number is returned.
 std::uint64_t update_mapped_lock(MutableRecords& records, std::uint64_t ino, const wire::FileLock& asked,
                                  std::uint64_t count) {
   const auto owner = mapped_owner(asked.session());
   const auto lock = lock_of(owner, {0, kLockEndMax, wire::FileLock::EXCLUSIVE, asked.pid()});
-  const LockSheets sheets(ino, lock.kind());
+  const LockPages pages(ino, lock.kind());
   const bool held = owner_has_any(records, ino, owner);
   if (held && count == 1) {
-    sheets.drop(records, asked.session());
+    pages.drop(records, asked.session());
     return 0;
   }
   if (held || !asked.mapped() || count == 0) return count;
-  sheets.put(records, lock);
+  pages.put(records, lock);
   return count + 1;
 }
 }  // namespace
@@ -266,15 +266,15 @@ Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_
   LockRanges ranges(own);
   ranges.set(range_of(lock));
   const auto& now = ranges.all();
-  const bool on_sheets = supports(level, feature::kLockPages);
+  const bool on_pages = supports(level, feature::kLockPages);
   const auto before = noted(records, ino, session);
   const bool more = now.size() > own.size();
   if (more &&
-      (on_sheets ? before : around.all) + now.size() > (on_sheets ? kSessionLocksMax : kOlderLocksMax) + own.size())
+      (on_pages ? before : around.all) + now.size() > (on_pages ? kSessionLocksMax : kOlderLocksMax) + own.size())
     return refusal(Errc::no_locks, "too many locks on one file");
 
-  const LockSheets sheets(ino, lock.kind());
-  LockSheets::Locks gone;
+  const LockPages pages(ino, lock.kind());
+  LockPages::Locks gone;
   gone.reserve(own.size());
   const bool has_older = has_any(records, file_locks_key(ino, lock.kind(), session));
   for (const auto& range : own) {
@@ -285,15 +285,15 @@ Outcome set_file_lock(MutableRecords& records, std::uint32_t level, std::uint64_
     else
       gone.push_back(lock_of(lock, range));
   }
-  sheets.erase(records, gone);
+  pages.erase(records, gone);
   auto count = before - gone.size();
   for (const auto& range : now) {
     if (has(own, range)) continue;
-    if (!on_sheets) {
+    if (!on_pages) {
       put(records, ino, lock, range);
       continue;
     }
-    sheets.put(records, lock_of(lock, range));
+    pages.put(records, lock_of(lock, range));
     ++count;
   }
   note(records, ino, session, update_mapped_lock(records, ino, lock, count));
@@ -342,7 +342,7 @@ void drop_file_locks_of_session(MutableRecords& records, std::uint64_t session, 
 }
 
 void drop_file_locks_of_inode(MutableRecords& records, std::uint64_t ino) {
-  if (!has_any(records, file_locks_key(ino)) && !has_any(records, lock_sheets_key(ino))) return;
+  if (!has_any(records, file_locks_key(ino)) && !has_any(records, lock_pages_key(ino))) return;
   std::set<std::uint64_t> sessions;
   wire::FileLock any;
   any.set_kind(wire::FileLock::KEPT);

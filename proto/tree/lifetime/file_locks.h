@@ -5,7 +5,7 @@
 // keeps the locks of the file to itself (FileLock::KEPT), which the leader asks back. (Locks of transactions are
 // something else: locks.h.)
 //
-// They stand on sheets (lock_sheets.h); those of an arc of an older level, and what is left of them, have a record
+// They stand on pages (lock_pages.h); those of an arc of an older level, and what is left of them, have a record
 // each.
 //
 // Pure functions over records; any thread.

@@ -1,8 +1,8 @@
 #pragma once
 // Sums: how much lies below each directory. Every arc knows what its own inodes add to their directories (shares.h).
 // A directory's total is part of its own share, so carrying it up one level is a change of that inode. Where the next
-// directory is of another arc, the leader passes on a note (daemon/node/background/sum_carrier.h). A note has the whole
-// amount and a version, never a difference: if it comes twice or late, nothing changes.
+// directory is of another arc, the leader passes on a note (daemon/node/background/usage_propagator.h). A note has the
+// whole amount and a version, never a difference: if it comes twice or late, nothing changes.
 //
 // A directory has news (the record j) until its note is known to have reached the root.
 // Pure functions over records; any thread. Limits: kCarriedAtOnce directories with news, kCarryVisitsMax with those

@@ -160,16 +160,16 @@ std::string file_lock_key(std::uint64_t ino, int kind, std::uint64_t session, st
   append_u64(key, start);
   return key;
 }
-std::string lock_sheets_key(std::uint64_t ino) {
+std::string lock_pages_key(std::uint64_t ino) {
   return key_of("H", ino);
 }
-std::string lock_sheets_key(std::uint64_t ino, int kind) {
-  auto key = lock_sheets_key(ino);
+std::string lock_pages_key(std::uint64_t ino, int kind) {
+  auto key = lock_pages_key(ino);
   key.push_back(static_cast<char>(kind));
   return key;
 }
-std::string lock_sheet_key(std::uint64_t ino, int kind, std::uint64_t end, std::uint64_t session, std::uint64_t owner) {
-  auto key = lock_sheets_key(ino, kind);
+std::string lock_page_key(std::uint64_t ino, int kind, std::uint64_t end, std::uint64_t session, std::uint64_t owner) {
+  auto key = lock_pages_key(ino, kind);
   for (auto number : {end, session, owner}) append_u64(key, number);
   return key;
 }

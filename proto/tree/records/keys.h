@@ -70,10 +70,10 @@ std::string file_lock_key(std::uint64_t ino, int kind, std::uint64_t session, st
 std::string file_locks_key(std::uint64_t ino);
 std::string file_locks_key(std::uint64_t ino, int kind);
 std::string file_locks_key(std::uint64_t ino, int kind, std::uint64_t session);
-/// A sheet of locks (lock_sheets.h): `end`, `session`, `owner`: the last place on it. All of one kind on an inode.
-std::string lock_sheet_key(std::uint64_t ino, int kind, std::uint64_t end, std::uint64_t session, std::uint64_t owner);
-std::string lock_sheets_key(std::uint64_t ino);
-std::string lock_sheets_key(std::uint64_t ino, int kind);
+/// A page of locks (lock_pages.h): `end`, `session`, `owner`: the last place on it. All of one kind on an inode.
+std::string lock_page_key(std::uint64_t ino, int kind, std::uint64_t end, std::uint64_t session, std::uint64_t owner);
+std::string lock_pages_key(std::uint64_t ino);
+std::string lock_pages_key(std::uint64_t ino, int kind);
 /// The session has locks on the inode.
 std::string locking_session_key(std::uint64_t session, std::uint64_t ino);
 std::string locking_session_key(std::uint64_t session);

@@ -27,7 +27,7 @@ class Seldom : public ::testing::Test, public Records {
 
 TEST_F(Seldom, AnArcWithoutLocksIsAskedAFewTimes) {
   stored.put(inode_key(7), "inode");
-  for (std::uint64_t ino = 1; ino < 100; ++ino) EXPECT_FALSE(has_any(records, lock_sheets_key(ino)));
+  for (std::uint64_t ino = 1; ino < 100; ++ino) EXPECT_FALSE(has_any(records, lock_pages_key(ino)));
   EXPECT_EQ(questions, SeldomRecords::kQuestionsFirst);
   int found = 0;
   records.scan("H", "J", [&](std::string_view, std::string_view) { return ++found > 0; });

@@ -1,10 +1,9 @@
 #pragma once
-// LockSheets: the locks of programs on one inode, of one kind, as records of several locks each ("sheets"), so that one
-// more lock costs the same however many there are, and many are removed with few records. They stand in the order of
-// their places: where they end, then by session and owner. A sheet's key is the last place that belongs on it; the last
-// sheet is the one of the last place there could be.
+// LockPages stores the locks of one kind on one inode in records of several locks each, so that one more lock costs the
+// same however many there are, and many are removed with few records. Locks are sorted by their end, session and owner.
+// A page's key is the highest such triple that belongs on it, and the last page has the highest possible key.
 //
-// Pure functions over records; any thread. Limits: kLocksPerSheet.
+// Pure functions over records; any thread. Limits: kLocksPerPage.
 
 #include <cstdint>
 #include <functional>
@@ -19,13 +18,13 @@
 
 namespace chordfs::tree {
 
-TUNABLE(std::size_t, kLocksPerSheet, 64, 2);
+TUNABLE(std::size_t, kLocksPerPage, 64, 2);
 
-class LockSheets {
+class LockPages {
  public:
   using Locks = std::vector<wire::FileLock>;
 
-  LockSheets(std::uint64_t ino, wire::FileLock::Kind kind) : ino_(ino), kind_(kind) {}
+  LockPages(std::uint64_t ino, wire::FileLock::Kind kind) : ino_(ino), kind_(kind) {}
 
   /// In order, from the first that ends at `end` or later, until `visit` returns false.
   void scan(const Records& records, std::uint64_t end, const std::function<bool(const wire::FileLock&)>& visit) const;
@@ -37,13 +36,13 @@ class LockSheets {
   /// Removes all locks, or those of one session.
   void drop(MutableRecords& records, std::optional<std::uint64_t> session) const;
 
-  static bool is_sheet(std::string_view key, std::string_view value);
+  static bool is_page(std::string_view key, std::string_view value);
 
  private:
-  struct Sheet;
+  struct Page;
   /// The one on which this lock belongs; empty if it is not there yet.
-  Sheet sheet_of(const Records& records, const wire::FileLock& lock) const;
-  static void write(MutableRecords& records, const Sheet& sheet);
+  Page page_of(const Records& records, const wire::FileLock& lock) const;
+  static void write(MutableRecords& records, const Page& page);
 
   std::uint64_t ino_;
   wire::FileLock::Kind kind_;

@@ -1,4 +1,4 @@
-#include "daemon/node/background/sum_carrier.h"
+#include "daemon/node/background/usage_propagator.h"
 
 #include <spdlog/spdlog.h>
 
@@ -32,19 +32,19 @@ wire::Query news_query() {
 }
 }  // namespace
 
-awaitable<void> SumCarrier::stop() {
+awaitable<void> UsagePropagator::stop() {
   tasks_.stop();
   co_await tasks_.join();
 }
 
-awaitable<void> SumCarrier::look_for_news(ArcNumber arc) {
+awaitable<void> UsagePropagator::look_for_news(ArcNumber arc) {
   const auto listed = co_await ask(arcs_, arc, news_query());
   if (!listed || listed->has_news()) expect(arc);
 }
 
 // ---- Settling ----
 
-awaitable<Result<bool>> SumCarrier::has_news(ArcNumber number, Time until) {
+awaitable<Result<bool>> UsagePropagator::has_news(ArcNumber number, Time until) {
   CO_TRY(const auto first, accepted(co_await ask(arcs_, number, news_query(), until - runtime_.now())));
   auto listed = first;
   while (std::ranges::any_of(listed.intents(), [&](const auto& intent) { return is_among(intent, first); })) {
@@ -56,7 +56,7 @@ awaitable<Result<bool>> SumCarrier::has_news(ArcNumber number, Time until) {
   co_return listed.has_news();
 }
 
-awaitable<Result<wire::QueryAnswer>> SumCarrier::settle(ArcNumber asked, wire::Settle how, Duration within) {
+awaitable<Result<wire::QueryAnswer>> UsagePropagator::settle(ArcNumber asked, wire::Settle how, Duration within) {
   const auto until = runtime_.now() + within;
   std::vector<ArcNumber> led{asked};
   for (const auto& arc : arcs_.all())
@@ -85,7 +85,7 @@ awaitable<Result<wire::QueryAnswer>> SumCarrier::settle(ArcNumber asked, wire::S
 
 // ---- Carrying ----
 
-awaitable<void> SumCarrier::rounds() {
+awaitable<void> UsagePropagator::rounds() {
   for (;;) {
     if (wanted_ <= begun_) co_await hurry_.wait_for(runtime_, kCarryEvery);
     ++begun_;
@@ -101,7 +101,7 @@ awaitable<void> SumCarrier::rounds() {
   }
 }
 
-awaitable<Result<void>> SumCarrier::carry(std::vector<ArcNumber> arcs) {
+awaitable<Result<void>> UsagePropagator::carry(std::vector<ArcNumber> arcs) {
   // What each arc logs next: the notes that have arrived, and from where on it is to look for more.
   std::vector<std::pair<ArcNumber, wire::Carry>> next;
   for (const auto arc : arcs) next.emplace_back(arc, wire::Carry()).second.set_after(0);
@@ -126,7 +126,7 @@ awaitable<Result<void>> SumCarrier::carry(std::vector<ArcNumber> arcs) {
   co_return Result<void>();
 }
 
-awaitable<Result<void>> SumCarrier::take_to_root(Notes notes) {
+awaitable<Result<void>> UsagePropagator::take_to_root(Notes notes) {
   for (int level = 0; !notes.empty(); ++level) {
     // While the parts of a move are finished, directories may seem to lie below one another for a moment.
     if (level == kLevelsMax)

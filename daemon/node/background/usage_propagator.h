@@ -1,7 +1,7 @@
 #pragma once
-// SumCarrier: carries the news of the arcs led here up the tree (proto/tree/lifetime/sums.h), every few seconds and
-// whenever a client wants sums settled. It takes each note all the way to the root itself. So once every leader has had
-// one round, all sums are up to date, however deep the tree is and however much is written meanwhile.
+// UsagePropagator passes the usage deltas of the arcs led here up the tree (proto/tree/lifetime/sums.h), every few
+// seconds and whenever a client asks for exact figures. It takes each delta all the way to the root itself. So after
+// one round of every leader all recursive usage is current, however deep the tree is and whatever is written meanwhile.
 //
 // Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction.
 // Errors: an arc keeps its news until they have arrived, so a round that fails is only done again.
@@ -16,9 +16,9 @@
 
 namespace chordfs {
 
-class SumCarrier final : public LeaderJob {
+class UsagePropagator final : public LeaderJob {
  public:
-  SumCarrier(Runtime& runtime, Arcs& arcs, RingClient& client, Propose propose)
+  UsagePropagator(Runtime& runtime, Arcs& arcs, RingClient& client, Propose propose)
       : runtime_(runtime), arcs_(arcs), client_(client), propose_(std::move(propose)), tasks_(runtime) {}
 
   void start() override { tasks_.spawn("carry sums up", rounds()); }

@@ -1,4 +1,4 @@
-#include "proto/tree/lifetime/lock_sheets.h"
+#include "proto/tree/lifetime/lock_pages.h"
 
 #include <algorithm>
 #include <iterator>
@@ -16,7 +16,7 @@ namespace {
 // Value: of each lock its end, session, owner and start (8 each), type (1), pid (4).
 constexpr std::size_t kLockBytes = 4 * 8 + 1 + 4;
 // Key: H, ino, kind (1), end, session, owner.
-constexpr std::size_t kSheetKeyBytes = 1 + 8 + 1 + 3 * 8;
+constexpr std::size_t kPageKeyBytes = 1 + 8 + 1 + 3 * 8;
 constexpr std::uint64_t kLastPlace = std::numeric_limits<std::uint64_t>::max();
 
 auto place_of(const wire::FileLock& lock) {
@@ -36,7 +36,7 @@ void read_lock(std::string_view value, wire::FileLock& lock) {
   lock.set_pid(read_u32(value.substr(33)));
 }
 
-std::string value_of(const LockSheets::Locks& locks) {
+std::string value_of(const LockPages::Locks& locks) {
   std::string value;
   value.reserve(locks.size() * kLockBytes);
   for (const auto& lock : locks) {
@@ -48,20 +48,20 @@ std::string value_of(const LockSheets::Locks& locks) {
 }
 
 std::string key_after(std::uint64_t ino, const wire::FileLock& lock) {
-  return lock_sheet_key(ino, lock.kind(), lock.end(), lock.session(), lock.owner());
+  return lock_page_key(ino, lock.kind(), lock.end(), lock.session(), lock.owner());
 }
 }  // namespace
 
-struct LockSheets::Sheet {
+struct LockPages::Page {
   std::string key;
   Locks locks;
 };
 
-void LockSheets::scan(const Records& records, std::uint64_t end,
-                      const std::function<bool(const wire::FileLock&)>& visit) const {
+void LockPages::scan(const Records& records, std::uint64_t end,
+                     const std::function<bool(const wire::FileLock&)>& visit) const {
   wire::FileLock lock;
   lock.set_kind(kind_);
-  records.scan(lock_sheet_key(ino_, kind_, end, 0, 0), keys_with_prefix(lock_sheets_key(ino_, kind_)).to,
+  records.scan(lock_page_key(ino_, kind_, end, 0, 0), keys_with_prefix(lock_pages_key(ino_, kind_)).to,
                [&](std::string_view, std::string_view value) {
                  for (; !value.empty(); value.remove_prefix(kLockBytes)) {
                    read_lock(value, lock);
@@ -71,62 +71,62 @@ void LockSheets::scan(const Records& records, std::uint64_t end,
                });
 }
 
-LockSheets::Sheet LockSheets::sheet_of(const Records& records, const wire::FileLock& lock) const {
-  Sheet sheet{lock_sheet_key(ino_, kind_, kLastPlace, kLastPlace, kLastPlace), {}};
-  records.scan(key_after(ino_, lock), keys_with_prefix(lock_sheets_key(ino_, kind_)).to,
+LockPages::Page LockPages::page_of(const Records& records, const wire::FileLock& lock) const {
+  Page page{lock_page_key(ino_, kind_, kLastPlace, kLastPlace, kLastPlace), {}};
+  records.scan(key_after(ino_, lock), keys_with_prefix(lock_pages_key(ino_, kind_)).to,
                [&](std::string_view key, std::string_view value) {
-                 sheet.key = key;
-                 sheet.locks.reserve(value.size() / kLockBytes + 1);
+                 page.key = key;
+                 page.locks.reserve(value.size() / kLockBytes + 1);
                  for (; !value.empty(); value.remove_prefix(kLockBytes)) {
-                   sheet.locks.emplace_back().set_kind(kind_);
-                   read_lock(value, sheet.locks.back());
+                   page.locks.emplace_back().set_kind(kind_);
+                   read_lock(value, page.locks.back());
                  }
                  return false;
                });
-  return sheet;
+  return page;
 }
 
-void LockSheets::write(MutableRecords& records, const Sheet& sheet) {
-  if (sheet.locks.empty())
-    records.erase(sheet.key);
+void LockPages::write(MutableRecords& records, const Page& page) {
+  if (page.locks.empty())
+    records.erase(page.key);
   else
-    records.put(sheet.key, value_of(sheet.locks));
+    records.put(page.key, value_of(page.locks));
 }
 
-void LockSheets::erase(MutableRecords& records, const Locks& gone) const {
+void LockPages::erase(MutableRecords& records, const Locks& gone) const {
   for (auto at = gone.begin(); at != gone.end();) {
-    auto sheet = sheet_of(records, *at);
+    auto page = page_of(records, *at);
     const auto first = at;
     Locks left;
-    left.reserve(sheet.locks.size());
-    for (auto& lock : sheet.locks) {
+    left.reserve(page.locks.size());
+    for (auto& lock : page.locks) {
       if (at != gone.end() && place_of(lock) == place_of(*at))
         ++at;
       else
         left.push_back(std::move(lock));
     }
     if (at == first) ++at;  // Not there: only where another node has made up the records.
-    sheet.locks = std::move(left);
-    write(records, sheet);
+    page.locks = std::move(left);
+    write(records, page);
   }
 }
 
-void LockSheets::put(MutableRecords& records, const wire::FileLock& lock) const {
-  auto sheet = sheet_of(records, lock);
-  auto& locks = sheet.locks;
+void LockPages::put(MutableRecords& records, const wire::FileLock& lock) const {
+  auto page = page_of(records, lock);
+  auto& locks = page.locks;
   locks.insert(std::ranges::lower_bound(locks, place_of(lock), {}, place_of), lock);
-  if (locks.size() > kLocksPerSheet) {
+  if (locks.size() > kLocksPerPage) {
     const auto middle = locks.begin() + static_cast<std::ptrdiff_t>(locks.size() / 2);
-    Sheet lower{key_after(ino_, *std::prev(middle)), {locks.begin(), middle}};
+    Page lower{key_after(ino_, *std::prev(middle)), {locks.begin(), middle}};
     locks.erase(locks.begin(), middle);
     write(records, lower);
   }
-  write(records, sheet);
+  write(records, page);
 }
 
-void LockSheets::drop(MutableRecords& records, std::optional<std::uint64_t> session) const {
+void LockPages::drop(MutableRecords& records, std::optional<std::uint64_t> session) const {
   std::vector<std::pair<std::string, std::string>> changed;
-  const auto all = keys_with_prefix(lock_sheets_key(ino_, kind_));
+  const auto all = keys_with_prefix(lock_pages_key(ino_, kind_));
   records.scan(all.from, all.to, [&](std::string_view key, std::string_view value) {
     std::string left;
     for (auto rest = value; session && !rest.empty(); rest.remove_prefix(kLockBytes))
@@ -142,8 +142,8 @@ void LockSheets::drop(MutableRecords& records, std::optional<std::uint64_t> sess
   }
 }
 
-bool LockSheets::is_sheet(std::string_view key, std::string_view value) {
-  if (key.size() != kSheetKeyBytes || value.empty() || value.size() % kLockBytes != 0) return false;
+bool LockPages::is_page(std::string_view key, std::string_view value) {
+  if (key.size() != kPageKeyBytes || value.empty() || value.size() % kLockBytes != 0) return false;
   if (!wire::FileLock::Kind_IsValid(key[9])) return false;
   const auto last = std::tuple(read_u64(key.substr(10)), read_u64(key.substr(18)), read_u64(key.substr(26)));
   wire::FileLock lock;
