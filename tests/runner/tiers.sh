@@ -3,7 +3,7 @@
 
 # shellcheck disable=SC2034  # tests/run.sh reads it.
 shares=(swarm asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim ring_seeds includes
-  kubernetes gateways arm64 arm64_unit arm64_files)
+  kubernetes gateways arm64 arm64_unit arm64_files mutants sweep_{1..10})
 programs=(chordfs-node chordfs-mount chordfs)
 address_sanitizer=address,undefined,fuzzer-no-link
 needs_docker='^mount_docker$'
@@ -23,7 +23,7 @@ quick_tier() {
     renice -n 19 "$BASHPID" >/dev/null
     # The labels are excluded rather than selected, so that a test with a new label cannot go unnoticed.
     build_more build-tests build-test all &&
-      check unit-sim-lint build-test -LE '^(mount|csi|exhaustive|tidy|includes|timed|packages|debian13|kubernetes|gateways|arm64)$'
+      check unit-sim-lint build-test -LE '^(mount|csi|exhaustive|tidy|includes|timed|packages|debian13|kubernetes|gateways|arm64|mutants)$'
   ) >"$results/beside.log" 2>&1 &
   local beside=$!
   check mount build-test/tests/mount -j $((2 * jobs)) -E "$needs_docker" -LE '^deep$'
@@ -53,17 +53,23 @@ share_exhaustive() {
   check exhaustive build-test -L '^(exhaustive|tidy)$'
 }
 
+share_mutants() {
+  check mutants build-test -L '^mutants$'
+}
+
 share_includes() {
   check includes build-test -L '^includes$'
 }
 
 # many_seeds NAME CTEST-OPTION... runs simulations from a random first seed.
 many_seeds() {
-  local first=${CHORDFS_SIM_FIRST_SEED:-$((1000 * SRANDOM + 1))}
+  local first=${CHORDFS_SIM_FIRST_SEED:-$(first_seed "$1")}
   echo "The first seed is $first."
   CHORDFS_TEST_FULL=1 CHORDFS_SIM_FIRST_SEED=$first check "$1" build-test -L '^sim$' "${@:2}"
 }
 share_swarm() { CHORDFS_SIM_SEEDS=300 many_seeds swarm -R '^swarm_test'; }
+# A release needs 10,000 seeds. They are ten shares, so that an interruption loses only one.
+for part in {1..10}; do eval "share_sweep_$part() { CHORDFS_SIM_SEEDS=1000 many_seeds sweep_$part -R '^swarm_test'; }"; done
 share_seeds() { many_seeds seeds -R '^(scenarios|swarm)_test'; }
 share_ring_seeds() { many_seeds ring_seeds -E '^(scenarios|swarm)_test'; }
 
