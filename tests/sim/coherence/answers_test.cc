@@ -147,7 +147,7 @@ TEST_F(LeasedAnswers, HoldUpEachRecallAndEachUnleasedMoveUntilTheLastDentryHasEx
   cache.keep(query_for("file"), found, cache.asking(), 0);
   fs::KernelCache kernel(client_, cache);
   for (int i = 0; i < 3; ++i) {
-    ASSERT_EQ(kernel.tell(found.attr(), dir, "file"), 4ms);
+    ASSERT_EQ(kernel.grant(found.attr(), dir, "file"), 4ms);
     wait(20ms);
     kernel.tidy();
   }
