@@ -129,6 +129,29 @@ interrupted "test -s $work/slow.part" get --resume --limit 1 /a/large "$work/slo
 [ -e "$work/slow.part" ] || fail "get --resume does not keep its part"
 chordfs get --resume /a/large "$work/slow"
 cmp "$work/large" "$work/slow"
+# A write that fails must not count as done.
+(trap '' XFSZ; ulimit -f 1500; must_fail "get writes beyond the limit of a file's size" chordfs get --resume /a/large "$work/limited")
+chordfs get --resume /a/large "$work/limited"
+cmp "$work/large" "$work/limited"
+# The source is replaced by a file with the same size and mtime.
+chordfs put "$work/large" /a/replaced
+interrupted "test -s $work/replaced.part" get --resume --limit 1 /a/replaced "$work/replaced"
+head -c 5000000 /dev/urandom >"$work/other"
+touch -r "$work/large" "$work/other"
+chordfs put "$work/other" /a/replaced
+chordfs get --resume /a/replaced "$work/replaced"
+cmp "$work/other" "$work/replaced"
+chordfs rm /a/replaced
+# Entries are listed in the order of their hashes, so some NAME.part comes before its NAME.
+mkdir "$work/parts"
+for name in {1..10}{,.part}; do echo "$name" >"$work/parts/$name"; done
+chordfs put -r "$work/parts" /a/parts
+chordfs get -r /a/parts "$work/parts-again"
+diff -r "$work/parts" "$work/parts-again"
+printf 'header\nbody\n' >"$work/lines"
+{ read -r _; chordfs put - /a/parts/rest; is "what put leaves of its input" "$(cat)" ""; } <"$work/lines"
+is "the rest of standard input" "$(chordfs cat /a/parts/rest)" body
+chordfs rm -r /a/parts
 # From a pipe that never ends, and a tree.
 mkfifo "$work/pipe"
 sleep infinity >"$work/pipe" &

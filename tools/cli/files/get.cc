@@ -64,9 +64,10 @@ class PartialFile {
   bool finished_ = false;
 };
 
-awaitable<Result<void>> get_file(Download& tree, std::string path, wire::Attr attr, std::string file, bool resume) {
-  CO_TRY(auto target, LocalTarget::create(file, attr, resume ? LocalTarget::Part::resumed : LocalTarget::Part::fresh));
-  PartialFile part(std::move(target), resume);
+awaitable<Result<void>> get_file(Download& tree, std::string path, wire::Attr attr, std::string file,
+                                 LocalTarget::Part kind) {
+  CO_TRY(auto target, LocalTarget::create(file, attr, kind));
+  PartialFile part(std::move(target), kind == LocalTarget::Part::resumed);
   auto begin = part.target().begins_at();
   if (begin > 0) tree.bar.begin_at(begin);
   auto take = [&](std::uint64_t offset, Bytes bytes) -> awaitable<Result<void>> {
@@ -117,7 +118,7 @@ awaitable<Result<void>> get_directory(Download& tree, std::string path, wire::At
 awaitable<Result<void>> get_any(Download& tree, std::string path, wire::Attr attr, std::string file) {
   switch (attr.type()) {
     case wire::FILE_REGULAR:
-      co_return co_await get_file(tree, std::move(path), std::move(attr), std::move(file), false);
+      co_return co_await get_file(tree, std::move(path), std::move(attr), std::move(file), LocalTarget::Part::none);
     case wire::FILE_DIRECTORY:
       co_return co_await get_directory(tree, std::move(path), std::move(attr), std::move(file));
     case wire::FILE_SYMLINK:
@@ -181,7 +182,8 @@ awaitable<Result<int>> get_it(FileSystem& files, Get get) {
   auto total = directory ? std::nullopt : std::optional(attr.size());
   Download tree{files, ProgressBar(files.client().runtime(), name, total), Pace(files.client().runtime(), get.limit)};
   if (directory) co_return co_await get_tree(tree, get.path, attr, get.file);
-  CO_TRY_VOID(co_await get_file(tree, get.path, attr, get.file, get.resume));
+  CO_TRY_VOID(co_await get_file(tree, get.path, attr, get.file,
+                                get.resume ? LocalTarget::Part::resumed : LocalTarget::Part::fresh));
   co_return kDone;
 }
 }  // namespace

@@ -85,7 +85,10 @@ std::int64_t mtime_of(const struct stat& status) {
 
 LocalSource::LocalSource(Runtime& runtime, std::string path, Descriptor file, const struct stat& status)
     : path_(std::move(path)), file_(std::move(file)), status_(status) {
-  if (!regular()) pipe_ = waiter(runtime, file_.number());
+  if (regular())
+    start_ = offset_ = static_cast<std::uint64_t>(std::max<off_t>(lseek(file_.number(), 0, SEEK_CUR), 0));
+  else
+    pipe_ = waiter(runtime, file_.number());
 }
 
 Result<LocalSource> LocalSource::open(Runtime& runtime, const std::string& path) {
@@ -107,7 +110,7 @@ Result<LocalSource> LocalSource::open(Runtime& runtime, const std::string& path)
 
 std::optional<std::uint64_t> LocalSource::size() const {
   if (!regular()) return std::nullopt;
-  return static_cast<std::uint64_t>(status_.st_size);
+  return std::max(static_cast<std::uint64_t>(status_.st_size), start_) - start_;
 }
 
 void LocalSource::skip_hole() {
@@ -129,9 +132,13 @@ awaitable<Result<std::optional<LocalSource::Piece>>> LocalSource::next() {
                     : ::read(file_.number(), buffer.data(), buffer.size());
   } while (got < 0 && (errno == EINTR || errno == EAGAIN));
   if (got < 0) co_return os_error(path_, errno);
-  if (got == 0) co_return std::optional<Piece>();
+  if (got == 0) {
+    // The next reader of standard input goes on behind what was copied.
+    if (regular()) lseek(file_.number(), static_cast<off_t>(offset_), SEEK_SET);
+    co_return std::optional<Piece>();
+  }
   auto size = static_cast<std::size_t>(got);
-  Piece piece{offset_, std::move(buffer).freeze(size)};
+  Piece piece{end(), std::move(buffer).freeze(size)};
   offset_ += size;
   co_return std::optional(std::move(piece));
 }
@@ -168,22 +175,22 @@ awaitable<Result<void>> LocalOutput::write(Bytes bytes) {
   co_return Result<void>();
 }
 
-LocalTarget::LocalTarget(std::string path, const wire::Attr& source, Descriptor file)
-    : path_(std::move(path)), part_(path_ + ".part"), source_(source), file_(std::move(file)) {}
+LocalTarget::LocalTarget(std::string path, std::string part, const wire::Attr& source, Descriptor file)
+    : path_(std::move(path)), part_(std::move(part)), source_(source), file_(std::move(file)) {}
 
 Result<LocalTarget> LocalTarget::create(const std::string& path, const wire::Attr& source, Part part) {
-  auto name = path + ".part";
-  int flags = O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | (part == Part::fresh ? O_EXCL : 0);
+  auto name = part == Part::none ? path : path + ".part";
+  int flags = O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | (part == Part::resumed ? 0 : O_EXCL);
   Descriptor file(::open(name.c_str(), flags, 0600));
-  if (file.number() < 0 && errno == EEXIST)
+  if (file.number() < 0 && errno == EEXIST && part == Part::fresh)
     return Error{Errc::exists,
                  printable(name) + " is left from an earlier download: continue it with --resume, or remove it"};
   if (file.number() < 0) return os_error(name, errno);
-  LocalTarget target(path, source, std::move(file));
+  LocalTarget target(path, name, source, std::move(file));
   struct stat status{};
   if (fstat(target.file_.number(), &status) != 0) return os_error(name, errno);
   auto there = static_cast<std::uint64_t>(status.st_size);
-  if (mtime_of(status) == source.mtime() && there <= source.size())
+  if (mtime_of(status) == source.ctime() && there <= source.size())
     target.begins_at_ = target.done_ = there;
   else if (ftruncate(target.file_.number(), 0) != 0)
     return os_error(name, errno);
@@ -192,8 +199,8 @@ Result<LocalTarget> LocalTarget::create(const std::string& path, const wire::Att
 
 Result<void> LocalTarget::write(std::uint64_t offset, const Bytes& bytes) {
   auto rest = bytes.view();
-  done_ = offset + rest.size();
-  if (all_zero(rest)) return {};
+  const auto end = offset + rest.size();
+  if (all_zero(rest)) rest = {};
   while (!rest.empty()) {
     auto written = pwrite(file_.number(), rest.data(), rest.size(), static_cast<off_t>(offset));
     if (written < 0 && errno == EINTR) continue;
@@ -201,6 +208,7 @@ Result<void> LocalTarget::write(std::uint64_t offset, const Bytes& bytes) {
     offset += static_cast<std::uint64_t>(written);
     rest.remove_prefix(static_cast<std::size_t>(written));
   }
+  done_ = end;
   return {};
 }
 
@@ -219,9 +227,11 @@ void LocalTarget::remove() {
 }
 
 void LocalTarget::keep() {
-  // The source's time marks of which source it is; a part that cannot be marked is begun anew.
-  timespec times[2] = {{.tv_sec = 0, .tv_nsec = UTIME_NOW}, to_timespec(source_.mtime())};
-  if (ftruncate(file_.number(), static_cast<off_t>(done_)) == 0) std::ignore = futimens(file_.number(), times);
+  // The part's mtime is the source's ctime, which no program can set. A part without that mark is begun anew, so the
+  // mark must not reach the disk before the data.
+  timespec times[2] = {{.tv_sec = 0, .tv_nsec = UTIME_NOW}, to_timespec(source_.ctime())};
+  if (ftruncate(file_.number(), static_cast<off_t>(done_)) == 0 && fsync(file_.number()) == 0)
+    std::ignore = futimens(file_.number(), times);
 }
 
 }  // namespace chordfs::cli

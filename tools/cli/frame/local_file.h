@@ -32,9 +32,10 @@ class LocalSource {
   const struct stat& status() const { return status_; }
   /// Nothing for a pipe.
   std::optional<std::uint64_t> size() const;
-  /// The next bytes; nothing at the end. Then end() is the size of it all.
+  /// The next bytes; nothing at the end. Then end() is the size of it all. Offsets count from where the file was
+  /// opened, which for standard input need not be its start.
   awaitable<Result<std::optional<Piece>>> next();
-  std::uint64_t end() const { return offset_; }
+  std::uint64_t end() const { return offset_ - start_; }
 
  private:
   LocalSource(Runtime& runtime, std::string path, Descriptor file, const struct stat& status);
@@ -44,7 +45,7 @@ class LocalSource {
   std::string path_;
   Descriptor file_;
   struct stat status_;
-  std::uint64_t offset_ = 0;
+  std::uint64_t start_ = 0, offset_ = 0;
   std::optional<asio::posix::stream_descriptor> pipe_;
 };
 
@@ -68,9 +69,10 @@ class LocalOutput {
 /// A file that is written beside its place, and put there when it is whole.
 class LocalTarget {
  public:
-  enum class Part { fresh, resumed };
+  enum class Part { fresh, resumed, none };
 
-  /// Creates `path`.part. resumed: goes on with one that is there, if it is of the same source.
+  /// Creates `path`.part. resumed: goes on with one that is there, if it is of the same source. none: creates `path`
+  /// itself, in a directory that is temporary as a whole.
   static Result<LocalTarget> create(const std::string& path, const wire::Attr& source, Part part);
 
   std::uint64_t begins_at() const { return begins_at_; }
@@ -85,7 +87,7 @@ class LocalTarget {
   const std::string& part() const { return part_; }
 
  private:
-  LocalTarget(std::string path, const wire::Attr& source, Descriptor file);
+  LocalTarget(std::string path, std::string part, const wire::Attr& source, Descriptor file);
 
   std::string path_, part_;
   wire::Attr source_;
