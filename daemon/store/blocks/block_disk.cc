@@ -134,7 +134,7 @@ awaitable<Result<void>> BlockDisk::attach(Opens what, DiskOwner owner) {
 
 awaitable<Result<void>> BlockDisk::open(Opens what, DiskOwner owner) {
   // The owner that the disk was adopted from may still stand in the marker.
-  if (what == Opens::known && !record_.adopted_from().empty()) {
+  if (what == Opens::known && !record_.adopted_from().empty() && !record_.is_claimed()) {
     CO_TRY(const auto found, co_await probe());
     if (DiskOwner::parse(found.owner).node.bytes() == record_.adopted_from()) what = Opens::foreign;
   }
@@ -148,6 +148,7 @@ awaitable<Result<void>> BlockDisk::write_owner(DiskOwner owner) {
   auto line = owner_line(owner, record_.tag());
   if (line != owner_line_) CO_TRY_VOID(co_await with_timeout(extra_->set_owner(line)));
   owner_line_ = std::move(line);
+  if (!record_.adopted_from().empty()) record_.set_is_claimed(true);
   co_return Result<void>();
 }
 

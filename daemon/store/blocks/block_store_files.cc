@@ -394,7 +394,7 @@ awaitable<void> BlockStore::adopt_later(DiskNumber number, std::string file) {
   }
 }
 
-/// The index alone is no proof: it may have lost the record of a move.
+/// The index alone is no proof: it may have lost the record of a move, and the file may have rotted unnoticed.
 awaitable<Result<bool>> BlockStore::is_on_other_disk(BlockName name, DiskNumber number) {
   CO_TRY(const auto entry, co_await find(name));
   const auto where = std::make_shared<std::optional<DiskNumber>>();
@@ -406,7 +406,12 @@ awaitable<Result<bool>> BlockStore::is_on_other_disk(BlockName name, DiskNumber 
   auto& other = *disks_.find(**where);
   if (other.failure()) co_return false;
   CO_TRY(const auto sizes, co_await other.sizes_of(std::vector(1, name.file())));
-  co_return sizes.front() && (!entry || block_length_of_file(*sizes.front()) == entry->length);
+  const auto length = sizes.front() ? block_length_of_file(*sizes.front()) : std::nullopt;
+  if (!length || (entry && *length != entry->length)) co_return false;
+  const auto whole = co_await reader_.read(other, name, *length, 0, *length);
+  if (!whole && !is_unreadable(whole.code())) co_return whole.error();
+  if (!whole) reader_.forget(name);
+  co_return whole.has_value();
 }
 
 awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockName> names,

@@ -149,6 +149,7 @@ awaitable<Result<void>> Disks::adopt(std::string path, Marked marked) {
     disk = &move_to(*disk, path);
   }
   disk->record().set_adoption(wire::DiskRecord::INDEXING);
+  disk->record().clear_is_claimed();
   if (!marked.owner.node.empty() && marked.owner.node != owner_.node)
     disk->record().set_adopted_from(marked.owner.node.bytes());
   CO_TRY_VOID(co_await activate(*disk, BlockDisk::Opens::foreign));

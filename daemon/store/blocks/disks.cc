@@ -133,7 +133,8 @@ awaitable<Result<std::vector<std::string>>> Disks::load(std::vector<std::string>
   // Sizes and tags must be known at a start without the disks. A node must also start on a disk that is full.
   const bool has_news = std::ranges::any_of(known.disks(), [this](const auto& record) {
     const auto& now = disks_.at(static_cast<DiskNumber>(record.number()))->record();
-    return (record.size() == 0 && now.size() != 0) || record.has_tag() != now.has_tag();
+    return (record.size() == 0 && now.size() != 0) || record.has_tag() != now.has_tag() ||
+           record.is_claimed() != now.is_claimed();
   });
   if (has_changed || has_news || !known.has_first_tag())
     if (const auto saved = co_await save(); !saved && has_changed) co_return saved.error();

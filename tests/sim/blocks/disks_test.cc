@@ -133,6 +133,32 @@ TEST_F(DiskCommands, AnAdoptionOutlastsRestartsAndReadsEveryBlock) {
   EXPECT_EQ(ls("/a").damaged(), 1U);
 }
 
+TEST_F(DiskCommands, AnAdoptedReplicaReplacesARottenOneAndGivesWayToASoundOne) {
+  put_on(kB, 0, 2);
+  for (const auto number : {0U, 1U}) {
+    const auto file = name(number).file();
+    const std::vector contents{platter.file(file)};
+    if (number == 0) damage(number);
+    ASSERT_TRUE(runtime.run(disks().find(kA)->put_file(file, contents, Room::blocks)));
+    ASSERT_TRUE(runtime.run(store->adopt(kA, {file})));
+    EXPECT_EQ(get(number), Errc::ok);
+    EXPECT_EQ(runtime.run(store->find(name(number))).value().value().disk, number == 0 ? kA : kB);
+  }
+}
+
+TEST_F(DiskCommands, AnAdoptedDiskIsLeftToItsFormerOwnerOnceThatHasTakenItBack) {
+  power_off();
+  platter.wipe_first();
+  const auto former = std::exchange(owner, {owner.ring, Uuid(2, 2)});
+  reboot();
+  ASSERT_TRUE(runtime.run(disks().adopt("/a", *runtime.run(disks().read_marker("/a")).value())));
+  ASSERT_TRUE(runtime.run(disks().all().back()->write_owner(former)));
+  reboot();
+  runtime.advance(10s);
+  EXPECT_EQ(ls("/a").state(), "failed");
+  EXPECT_EQ(runtime.run(disks().read_marker("/a")).value()->owner, former);
+}
+
 // Swarm seed 31200346.
 TEST_F(DiskCommands, AStartCompletesAnAdditionOrAdoptionThatAPowerLossHasInterrupted) {
   const auto interrupt = [&](const std::string& path, awaitable<Result<void>> command) {
