@@ -247,6 +247,7 @@ awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
   // Programs see only an I/O error, so the log says which file on which disk has failed.
   if (part.code() == Errc::corrupt || (part.code() == Errc::io_error && !get.here()))
     spdlog::error("{}", part.error().text());
+  if (part && get.is_check()) part = BlockPart{{}, part->block_length, part->block_crc};
   auto reply = part ? Result<Reply>(reply_with(*std::move(part))) : part.error();
   co_return get.here() ? std::move(reply) : with_table(std::move(reply), table_in(get), get.version(), get.direct());
 }

@@ -21,6 +21,8 @@ constexpr Duration kPausePerListedBlock = 10ms;
 /// Arcs wait their turn to be copied, and each copy is announced. So the more of them wait, the less often they are
 /// surveyed.
 constexpr Duration kPausePerWaitingArc = 100ms;
+/// A survey reads last replicas for so long, and leaves the others to the next one, so that repairs need not wait.
+constexpr Duration kChecksPerSurveyFor = 30s, kCheckTimeout = 30s;
 /// A survey asks every node of the arc's table.
 constexpr Duration kOverloadedPausePerNode = 200ms;
 
@@ -218,6 +220,7 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
     co_return Error{Errc::busy,
                     "cannot compare blocks with the other holders: this node did not list its own blocks in time"};
   Findings findings;
+  const auto checks_until = runtime_.now() + kChecksPerSurveyFor;
   while (!comparison.is_done()) {
     CO_TRY(auto blocks, co_await comparison.next());
     CO_TRY(const bool is_sifted, co_await deleter_.sift(table, blocks));
@@ -239,7 +242,12 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
         CO_TRY(const bool has_remains, co_await keeps_remains(table->id, self, block));
         if (has_remains) continue;
       }
+      const auto before = surplus.size();
       add_surplus(block, may_release);
+      if (surplus.size() > before && !co_await is_last_replica_sound(table, block, checks_until)) {
+        surplus.resize(before);
+        findings.is_outdated = true;
+      }
     }
     if (comparison.has_unchecked_shards() && !surplus.empty()) {
       REACHED("release waits for the check of an adopted disk");
@@ -297,6 +305,25 @@ awaitable<Result<bool>> Surveyor::keeps_remains(TableId id, NodeIndex self, Bloc
     co_return true;
   }
   co_return false;
+}
+
+/// An index lists a rotten replica as sound until somebody reads it. The read marks it, and its node repairs it from
+/// here.
+awaitable<bool> Surveyor::is_last_replica_sound(TablePtr table, BlockShards block, Time until) {
+  const auto self = peers_.self_in(*table);
+  if (!block.is_held_by(self)) co_return true;
+  std::vector<StoredShard> kept;
+  std::ranges::copy_if(block.shards, std::back_inserter(kept), [&](const StoredShard& one) {
+    return one.is_sound && one.shard.layout == block.wanted_layout(*table) &&
+           table->wants(block.bucket, {one.node, one.shard});
+  });
+  if (kept.size() != 1 || kept.front().shard.is_fragment()) co_return true;
+  if (runtime_.now() >= until) co_return false;
+  REACHED("last replica is read before another is released");
+  auto get = whole_block(table->id, block.id, Priority::move);
+  get.set_here(true);
+  get.set_is_check(true);
+  co_return (co_await peers_.read(table, kept.front().node, std::move(get), kCheckTimeout)).has_value();
 }
 
 awaitable<Result<void>> Surveyor::release(TablePtr table, std::vector<BlockName> shards) {

@@ -77,6 +77,8 @@ class Surveyor {
                                                       std::vector<BlockShards>& blocks, Findings& findings);
   /// Returns true if this node has a damaged shard of the lost block of which parts may be read. No node can copy it.
   awaitable<Result<bool>> keeps_remains(TableId id, NodeIndex self, BlockShards block);
+  /// Returns false if this node's sound shard is surplus in favour of a single replica, which cannot be read.
+  awaitable<bool> is_last_replica_sound(TablePtr table, BlockShards block, Time until);
   awaitable<Result<void>> release(TablePtr table, std::vector<BlockName> shards);
   void notify(const PlacementTable& table, State& state);
   /// Returns true if there was something to report.

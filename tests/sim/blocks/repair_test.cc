@@ -81,6 +81,19 @@ TEST(Repair, ALeaveMayUseTheSpaceThatIsLeftToWriters) {
   EXPECT_TRUE(bed.ring.gone(2));
 }
 
+TEST(Repair, ComesBeforeTheReleaseOfAllOtherReplicas) {
+  for (RingWorld::Index rotten = 0; rotten < 3; ++rotten) {
+    SCOPED_TRACE(rotten);
+    BlockBed bed;
+    bed.write_file();
+    bed.damage(rotten);
+    bed.configure([](wire::RingSettings& settings) { settings.set_replicas(1); });
+    bed.wait(60s);
+    EXPECT_EQ(bed.shards(), "r");
+    EXPECT_EQ(bed.get_from(0), Errc::ok);
+  }
+}
+
 TEST(Repair, OneBlockThatFailsHoldsUpNoOther) {
   BlockBed bed;
   bed.ring.host(2).crash();
