@@ -69,7 +69,7 @@ awaitable<Result<void>> Decommission::check() {
 void Decommission::apply(Leave how) {
   how_ = how;
   parts_.ring.say_leaving(is_leaving());
-  parts_.blocks.set_leaving(is_leaving());
+  parts_.blocks.set_leave(how);
   parts_.arcs.leave(how);
   decided_.notify_all();
 }
@@ -124,6 +124,7 @@ awaitable<Result<Reply>> Decommission::answer(wire::LeaveRequest request) {
   progress.set_arcs_left(static_cast<std::uint32_t>(parts_.arcs.parts_left()));
   progress.set_bytes_left(parts_.store.usage().bytes);
   progress.set_done(has_left_);
+  progress.set_obstacle(parts_.blocks.leave_obstacle());
   progress.set_stays(!is_leaving());
   co_return reply;
 }

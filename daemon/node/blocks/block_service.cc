@@ -241,8 +241,9 @@ void BlockService::add_status(wire::Status& status, const wire::StatusRequest& r
       row.set_lacks_blocks(true);
 }
 
-void BlockService::set_leaving(bool is_leaving) {
-  state_ = is_leaving ? wire::Roster::LEAVING : wire::Roster::IN;
+void BlockService::set_leave(Leave how) {
+  state_ = how == Leave::no ? wire::Roster::IN : wire::Roster::LEAVING;
+  surveyor_.set_leave(how);
   roster_.hurry();
 }
 

@@ -73,7 +73,8 @@ class BlockService {
   bool is_short_of_space(ClassNumber number) const;
 
   /// While the node leaves, the planners move its buckets to others.
-  void set_leaving(bool is_leaving);
+  void set_leave(Leave how);
+  const std::string& leave_obstacle() const { return surveyor_.leave_obstacle(); }
   /// Returns true if no table lists this node, and it has no blocks.
   bool has_handed_over() const;
   /// Returns the tags of the classes that it has not handed over.

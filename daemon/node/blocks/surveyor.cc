@@ -8,6 +8,7 @@
 #include "daemon/node/blocks/table_keeper.h"
 #include "daemon/node/planner/planner.h"
 #include "proto/base/reached.h"
+#include "proto/base/text/printable.h"
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
 
@@ -295,13 +296,25 @@ awaitable<std::vector<BlockShards>> Surveyor::take_unfinished(TablePtr table, co
 awaitable<Result<bool>> Surveyor::keeps_remains(TableId id, NodeIndex self, BlockShards block) {
   for (const auto& stored : block.shards) {
     if (stored.node != self || stored.is_sound) continue;
-    CO_TRY(const bool is_readable, co_await store_.may_be_partly_readable({id, block.id, stored.shard}));
-    if (!is_readable) continue;
-    if (!std::exchange(states_[id].has_told_of_remains, true))
-      spdlog::warn(
-          "this node cannot leave yet: it holds the last readable data of the damaged block {}. Save the files that "
-          "\"chordfs verify\" lists, then remove them, also from the trash and from snapshots",
-          hex(block.id));
+    const BlockName name{id, block.id, stored.shard};
+    CO_TRY(const auto entry, co_await store_.find(name));
+    const auto* disk = entry ? store_.disks().find(entry->disk) : nullptr;
+    std::string obstacle;
+    if (disk != nullptr && !disk->is_readable() && !disk->is_forgotten() && !is_leave_forced_) {
+      REACHED("leave waits for a failed disk");
+      obstacle = fmt::format(
+          "its failed disk {} may have the only replicas of blocks. Mount that disk again, or give "
+          "them up with \"chordfs disk forget --force\"",
+          printable(disk->record().path()));
+    } else {
+      CO_TRY(const bool is_readable, co_await store_.may_be_partly_readable(name));
+      if (!is_readable) continue;
+      obstacle =
+          "it holds the last readable data of damaged blocks. Save the files that \"chordfs verify\" lists, then "
+          "remove them, also from the trash and from snapshots";
+    }
+    if (leave_obstacle_.empty()) spdlog::warn("this node cannot leave yet: {}", obstacle);
+    leave_obstacle_ = std::move(obstacle);
     co_return true;
   }
   co_return false;

@@ -10,6 +10,7 @@
 #include <optional>
 #include <set>
 
+#include "daemon/arc/messenger.h"
 #include "daemon/node/blocks/block_finder.h"
 #include "daemon/node/blocks/deleter.h"
 #include "daemon/node/blocks/findings.h"
@@ -50,6 +51,14 @@ class Surveyor {
 
   void add_status(wire::BlockStatus& status, ArcRange listed) const;
 
+  /// A forced leave gives up the blocks of failed disks.
+  void set_leave(Leave how) {
+    is_leave_forced_ = how == Leave::forced;
+    leave_obstacle_.clear();
+  }
+  /// Returns what last kept this node from leaving until an administrator acts, or nothing.
+  const std::string& leave_obstacle() const { return leave_obstacle_; }
+
  private:
   using Owed = std::map<std::string, Buckets>;
   struct State {
@@ -62,7 +71,7 @@ class Surveyor {
     Time due = Time::max(), notify_at{};
     Duration pause{};
     Duration release_delay{};  ///< Only the next table is missing, so the next survey waits for it this long.
-    bool is_running = false, has_more_to_do = false, has_told_of_remains = false;
+    bool is_running = false, has_more_to_do = false;
   };
 
   void schedule(TableId id, Duration after);
@@ -75,7 +84,8 @@ class Surveyor {
   /// Removes the blocks that only seem to be lost, and returns those of them that no file names.
   awaitable<std::vector<BlockShards>> take_unfinished(TablePtr table, const BucketComparison& comparison,
                                                       std::vector<BlockShards>& blocks, Findings& findings);
-  /// Returns true if this node has a damaged shard of the lost block of which parts may be read. No node can copy it.
+  /// Returns true if this node has a shard of the lost block that no node can copy now: a damaged one of which parts
+  /// may be read, or one on a disk that may come back.
   awaitable<Result<bool>> keeps_remains(TableId id, NodeIndex self, BlockShards block);
   /// Returns false if this node's sound shard is surplus in favour of a single replica, which cannot be read.
   awaitable<bool> is_last_replica_sound(TablePtr table, BlockShards block, Time until);
@@ -95,6 +105,8 @@ class Surveyor {
   std::map<TableId, State> states_;
   std::map<std::string, std::set<TableId>> awaited_;  ///< These tables are surveyed when a silent node returns.
   Time next_due_ = Time::max();
+  bool is_leave_forced_ = false;
+  std::string leave_obstacle_;
   Signal wake_, found_work_;
   Semaphore places_;
   TaskGroup tasks_;

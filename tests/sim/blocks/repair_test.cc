@@ -81,6 +81,32 @@ TEST(Repair, ALeaveMayUseTheSpaceThatIsLeftToWriters) {
   EXPECT_TRUE(bed.ring.gone(2));
 }
 
+TEST(Repair, ALeaveWaitsForAFailedDiskWithOnlyReplicasUnlessItIsForced) {
+  for (const auto force : {RingWorld::Force::no, RingWorld::Force::yes}) {
+    auto options = with_further_disk();
+    options.replicas = 1;
+    BlockBed bed({}, options);
+    for (const auto node : bed.ring.serving_nodes()) bed.ring.disk(node).options().capacity_bytes /= 100;
+    bed.wait(10s);
+    Bed::write(bed.far, std::string(bed.contents.bytes.view()));
+    ASSERT_EQ(Bed::sync(bed.far), Errc::ok);
+    RingWorld::Index holder = 0;
+    while (stored_blocks(bed.ring.disk(holder)).empty()) ++holder;
+    bed.block = stored_blocks(bed.ring.disk(holder)).front().id;
+    bed.ring.disk(holder).set_state(further_disk(0), VolumeState::unmounted);
+    bed.wait(10s);
+    bed.ring.leave(holder, force);
+    bed.wait(60s);
+    ASSERT_EQ(bed.ring.gone(holder), force == RingWorld::Force::yes);
+    if (force == RingWorld::Force::yes) continue;
+    EXPECT_THAT(bed.service(holder).leave_obstacle(), testing::HasSubstr(further_disk(0)));
+    bed.ring.disk(holder).set_state(further_disk(0), VolumeState::working);
+    bed.wait(60s);
+    EXPECT_TRUE(bed.ring.gone(holder));
+    EXPECT_EQ(bed.get_from((holder + 1) % 3), Errc::ok);
+  }
+}
+
 TEST(Repair, ComesBeforeTheReleaseOfAllOtherReplicas) {
   for (RingWorld::Index rotten = 0; rotten < 3; ++rotten) {
     SCOPED_TRACE(rotten);

@@ -47,8 +47,14 @@ awaitable<Result<wire::LeaveProgress>> send_step(RingClient& client, Endpoint no
 
 awaitable<Result<void>> follow(RingClient& client, Endpoint node, wire::LeaveProgress progress, bool force) {
   const AtEnd clear([] { show_status(""); });
+  std::string obstacle;
   for (std::uint32_t first = 0; !progress.done();) {
     if (progress.stays()) co_return Error{Errc::stale, node.text() + " stays: another command has cancelled its leave"};
+    if (obstacle.empty() && !progress.obstacle().empty()) {
+      obstacle = progress.obstacle();
+      show_status("");
+      fmt::print(stderr, "Note: {} cannot leave yet: {}.\n", node.text(), printable(obstacle));
+    }
     first = std::max(first, progress.arcs_left());
     show_status(progress.bytes_left() == 0
                     ? progress_line(node, progress.arcs_left(), first)
