@@ -196,6 +196,7 @@ awaitable<void> Operations::allocate(Request request, Ino ino, Handle handle, st
   auto done = co_await files_.allocate(handle, offset, length, how, request.number());
   if (done && how != Allocate::extend && how != Allocate::keep) twins_.zeroed(ino, {offset, offset + length});
   if (done && (how == Allocate::extend || how == Allocate::zero)) sizes_.note_write(ino, offset + length);
+  if (done && synchronous_.contains(handle)) done = co_await files_.sync(handle, ino, request.number());
   co_await finish(std::move(request), ino, std::move(done));
 }
 
@@ -218,6 +219,9 @@ awaitable<void> Operations::copy(Request request, Handle from, std::uint64_t fro
   if (!copied) co_return request.fail(copied.error());
   co_await invalidator_.settle(to_ino);
   if (*copied > 0) sizes_.note_write(to_ino, to_offset + *copied);
+  if (synchronous_.contains(to))
+    if (const auto synced = co_await files_.sync(to, to_ino, request.number()); !synced)
+      co_return request.fail(synced.error());
   request.written(*copied);
 }
 

@@ -171,6 +171,9 @@ void Operations::inherit(const Unanswered& requests) {
   for (auto& memo : memos_.inherit(memo::Head::kPastPages))
     if (const auto head = memo.head(); !requests.contains(head.call()))
       past_pages_[head.past_pages()] = std::move(memo);
+  for (auto& memo : memos_.inherit(memo::Head::kSynchronous))
+    if (const auto head = memo.head(); !requests.contains(head.call()))
+      synchronous_[head.synchronous()] = std::move(memo);
 }
 
 static Access access_of(int flags) {
@@ -191,6 +194,12 @@ void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber
     head.set_past_pages(opened.handle);
     past_pages_[opened.handle] = memos_.put(head);
     files_.note_direct_io(opened.handle);
+  }
+  if ((info.flags & O_DSYNC) && access == Access::read_write) {
+    memo::Head head;
+    head.set_call(call);
+    head.set_synchronous(opened.handle);
+    synchronous_[opened.handle] = memos_.put(head);
   }
   // The kernel is to report every close(2), also of a file opened only to read, because the process's locks end with
   // it.
@@ -397,6 +406,7 @@ awaitable<void> Operations::flush_journal(Request request, Ino /*ino*/) {
 
 awaitable<void> Operations::release_handle(Ino ino, Handle handle) {
   past_pages_.erase(handle);
+  synchronous_.erase(handle);
   rests_.erase(handle);
   twins_.released(ino, handle);
   co_await files_.release(handle);

@@ -175,6 +175,8 @@ class Operations {
   const Subtree subtree_;
   /// Opened so that the kernel writes past its pages, also if O_APPEND is cleared since.
   std::map<Handle, fs::Memo> past_pages_;
+  /// Opened with O_DSYNC. The kernel passes that flag with writes, but not with copies and allocations.
+  std::map<Handle, fs::Memo> synchronous_;
   /// How much is still to come of a write(2) that the kernel may have split.
   std::uint64_t rest_of_call(const Request& request, Handle handle, std::uint64_t offset, std::size_t size);
 

@@ -78,6 +78,17 @@ def synchronous_writes_wait(how=os.O_DSYNC):
         assert waits_for_ring(os.write, writer(str(flags), flags | how), b"new"), flags
 
 
+def synchronous_copies_and_allocations_wait():
+    """Without O_DSYNC, the journal acknowledges such changes in a directory that is delegated."""
+    os.mkdir("delegated")
+    write("delegated/source")
+    source = opened("delegated/source", os.O_RDONLY)
+    for number in range(10):
+        target = opened(f"delegated/copy-{number}", os.O_CREAT | os.O_WRONLY | os.O_DSYNC)
+        assert waits_for_ring(os.copy_file_range, source, target, 100, 0, 0)
+        assert waits_for_ring(os.posix_fallocate, target, 0, 200)
+
+
 def all_writes_wait():
     synchronous_writes_wait(0)
 

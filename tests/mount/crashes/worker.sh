@@ -22,7 +22,8 @@ mkdir "$(at other)/top"
 
 mount_top cached timeout=1h,cache-size=16M
 may_lose cached '/top/fenced*'
-check cached synchronous_writes_wait cached_writes_drop_privileges racing_creates_check_permissions flags_count \
+check cached synchronous_writes_wait synchronous_copies_and_allocations_wait \
+  cached_writes_drop_privileges racing_creates_check_permissions flags_count \
   fenced_descriptors_fail handles_outlast_the_worker a_lock_finds_a_truncation_that_an_earlier_worker_has_missed \
   lock_waiters_outlast_crashes a_killed_writer_ends_in_an_outage \
   only_five_quick_crashes_end_the_mount only_a_fatal_signal_ends_a_wait a_small_cache_does_not_hold_a_file

@@ -100,7 +100,7 @@ TEST(Repair, ALeaveWaitsForAFailedDiskWithOnlyReplicasUnlessItIsForced) {
     ASSERT_EQ(bed.ring.gone(holder), force == RingWorld::Force::yes);
     if (force == RingWorld::Force::yes) continue;
     EXPECT_THAT(bed.service(holder).leave_obstacle(), testing::HasSubstr(further_disk(0)));
-    bed.ring.disk(holder).set_state(further_disk(0), VolumeState::working);
+    bed.ring.disk(holder).set_state(further_disk(0), VolumeState::mounted);
     bed.wait(60s);
     EXPECT_TRUE(bed.ring.gone(holder));
     EXPECT_EQ(bed.get_from((holder + 1) % 3), Errc::ok);
