@@ -113,8 +113,8 @@ fuse_entry_param entry_of(const wire::Attr& attr, Duration ttl, ShownAs as) {
   // The kernel has given the top of the mount generation 0.
   entry.generation = entry.ino == kRootIno ? 0 : generation_of(attr);
   entry.attr = stat_of(attr, as);
-  entry.attr_timeout = attribute_timeout(ttl);
   entry.entry_timeout = std::chrono::duration<double>(ttl).count();
+  entry.attr_timeout = as.is_open ? entry.entry_timeout : attribute_timeout(ttl);
   return entry;
 }
 

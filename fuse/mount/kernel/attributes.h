@@ -12,7 +12,7 @@
 
 namespace chordfs::mount {
 
-/// In seconds, how long the kernel may answer from memory: names and attributes for as long as they are `ttl`;
+/// In seconds, how long the kernel may answer from memory: names and attributes for `ttl`;
 /// each path walk asks for all other names. Attributes for one tick of the
 /// kernel's clock at least (a millisecond, rounded up): what came with a name is still good when the same system call
 /// wants it. So fstat(2) of a directory that is not leased may show what was so one tick ago; stat(2) of a path never
@@ -35,6 +35,8 @@ wire::FileType type_of(mode_t mode);
 struct ShownAs {
   std::uint64_t node = 0;
   Ino st_ino = 0;
+  /// fstat(2) and lseek(2) of an open file would use attributes that no recall waits for, so these get only `ttl`.
+  bool is_open = false;
 };
 
 struct stat stat_of(const wire::Attr& attr, ShownAs as = {});

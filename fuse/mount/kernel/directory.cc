@@ -74,9 +74,10 @@ awaitable<Result<std::string>> Directory::read(Listing listing, std::uint64_t co
     CO_TRY_VOID(co_await read_page(listing, cookie, bytes_max, looked_up));
     at = 0;
   }
-  // A smaller size must reach the kernel under the inode's lock (page_cache/kernel_sizes.h).
+  // A smaller size must reach the kernel under the inode's lock (page_cache/kernel_sizes.h), and the attributes of an
+  // open file must not outlast a recall (ShownAs).
   for (auto& entry : page_)
-    if (listing == Listing::attributes && files_.is_writable(entry.ino)) entry.attr.reset();
+    if (listing == Listing::attributes && files_.open_state(entry.ino)) entry.attr.reset();
   const auto ttl = [&](const DirectoryEntry& entry) {
     return listing == Listing::attributes && entry.attr ? files_.entry_timeout(*entry.attr, ino_, entry.name)
                                                         : Duration();

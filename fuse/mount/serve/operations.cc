@@ -136,7 +136,8 @@ awaitable<void> Operations::make(Request request, Ino dir, std::string name, New
 }
 
 awaitable<void> Operations::link(Request request, Ino ino, Ino dir, std::string name) {
-  request.entry(co_await files_.link(ino, dir, std::move(name), request.number()));
+  const auto attr = co_await files_.link(ino, dir, std::move(name), request.number());
+  request.entry(attr, {}, {.is_open = files_.open_state(ino).has_value()});
 }
 
 awaitable<void> Operations::unlink(Request request, Ino dir, std::string name) {

@@ -142,7 +142,10 @@ class Operations {
   awaitable<void> release_handle(Ino ino, Handle handle);
   void describe(fuse_file_info& info, const Opened& opened, CallNumber call, bool maps_direct_files);
 
-  ShownAs shown_as(Ino ino) const { return {.node = subtree_.node_of(ino), .st_ino = files_.st_ino_of(ino)}; }
+  ShownAs shown_as(Ino ino) const {
+    return {
+        .node = subtree_.node_of(ino), .st_ino = files_.st_ino_of(ino), .is_open = files_.open_state(ino).has_value()};
+  }
   /// Returns the caller with its process, by which the trash tells one `rm -r` from other removals.
   Caller caller_of(const Request& request);
   /// Returns the caller's user, perhaps as it was a moment ago. No permission may rest on that.
