@@ -1,7 +1,5 @@
 #include "fuse/mount/caller/caller_mounts.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "fuse/mount/caller/rights.h"
@@ -9,7 +7,7 @@
 namespace chordfs::mount {
 
 std::vector<MountEntry> mounts_seen_by(pid_t thread) {
-  return parse_mount_table(text_of(fmt::format("/proc/{}/mountinfo", thread)));
+  return parse_mount_table(text_of(proc_path(thread, "mountinfo")));
 }
 
 bool has_idmapped_ring(const std::vector<MountEntry>& mounts) {

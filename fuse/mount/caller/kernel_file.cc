@@ -14,6 +14,7 @@
 #include <system_error>
 #include <tuple>
 
+#include "fuse/mount/caller/rights.h"
 #include "fuse/mount/caller/system_call.h"
 #include "proto/base/process/mount_table.h"
 
@@ -72,7 +73,7 @@ KernelFile::Ptr KernelFile::by_path(const std::string& path, const FileId& file)
 }
 
 KernelFile::Ptr KernelFile::by_thread(pid_t thread, const FileId& file) {
-  const auto directory = fmt::format("/proc/{}/fd", thread);
+  const auto directory = proc_path(thread, "fd");
   // The thread may have thousands, but read(2), fcntl(2) and flock(2) name theirs first.
   if (const auto call = system_call_of(thread))
     if (auto found = by_path(fmt::format("{}/{}", directory, call->arguments[0]), file)) return found;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <sstream>
@@ -57,12 +58,21 @@ std::string text_of(const std::string& path) {
   return std::move(text).str();
 }
 
+std::string proc_path(pid_t thread, std::string_view file) {
+  static const bool is_own_proc = [] {
+    std::error_code unknown;
+    return std::filesystem::read_symlink("/proc/self", unknown) == std::to_string(getpid());
+  }();
+  if (thread == gettid()) return fmt::format("/proc/thread-self/{}", file);
+  return fmt::format("/proc/{}/{}", is_own_proc ? thread : 0, file);
+}
+
 std::string status_of(pid_t thread) {
-  return text_of(fmt::format("/proc/{}/status", thread));
+  return text_of(proc_path(thread, "status"));
 }
 
 std::string command_of(pid_t thread) {
-  auto name = text_of(fmt::format("/proc/{}/comm", thread));
+  auto name = text_of(proc_path(thread, "comm"));
   if (name.ends_with('\n')) name.pop_back();
   return name;
 }
@@ -103,7 +113,7 @@ Rights rights_of(pid_t thread, std::uint32_t uid) {
   Rights rights{.uid = uid, .uid_map = {}, .gid_map = {}};
   // 0: the kernel has no name for it that we would understand.
   if (thread <= 0) return rights;
-  const auto process = fmt::format("/proc/{}/", thread);
+  const auto process = proc_path(thread, "");
   const auto space = namespace_at(process + "ns/user");
   const auto status = status_of(thread);
   rights.first_namespace = space == kFirstNamespace;

@@ -36,6 +36,9 @@ inline constexpr std::uint32_t kNoId = 0xFFFFFFFF;
 /// Returns the ID with which a thread uses files, from the line "Uid" or "Gid" of its /proc/TID/status. That of a
 /// kernel thread is kNoId: the NFS server acts for its clients, which /proc does not show.
 std::uint32_t file_id_in(std::string_view status, std::string_view line);
+/// Returns the path of a thread's file in /proc. It does not exist if /proc belongs to another PID namespace, where the
+/// number would name another process.
+std::string proc_path(pid_t thread, std::string_view file);
 std::string status_of(pid_t thread);
 /// Returns the values of one line of such a text, other than its first.
 std::istringstream fields_in(std::string_view status, std::string_view line);

@@ -1,7 +1,5 @@
 #include "fuse/mount/caller/signals.h"
 
-#include <fmt/format.h>
-
 #include <csignal>
 #include <fstream>
 #include <initializer_list>
@@ -39,7 +37,7 @@ PendingSignal pending_signal_in(std::string_view status) {
 bool is_exiting(pid_t thread) {
   constexpr unsigned kExiting = 4;  // PF_EXITING
   constexpr int kFieldsBeforeFlags = 6;
-  std::ifstream file(fmt::format("/proc/{}/stat", thread));
+  std::ifstream file(proc_path(thread, "stat"));
   std::string line;
   std::getline(file, line);
   std::istringstream fields(line.substr(line.rfind(')') + 1));

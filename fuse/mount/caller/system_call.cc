@@ -1,13 +1,14 @@
 #include "fuse/mount/caller/system_call.h"
 
 #include <fcntl.h>
-#include <fmt/format.h>
 #include <sched.h>
 #include <sys/syscall.h>
 
 #include <fstream>
 #include <sstream>
 #include <string>
+
+#include "fuse/mount/caller/rights.h"
 
 namespace chordfs::mount {
 
@@ -35,7 +36,7 @@ std::optional<SystemCall> system_call_of(pid_t thread) {
   // A thread that has queued its request and is about to sleep is still "running", perhaps on this very processor.
   constexpr int kLooks = 20;
   for (int look = 0; look < kLooks && thread > 0; ++look) {
-    std::ifstream file(fmt::format("/proc/{}/syscall", thread));
+    std::ifstream file(proc_path(thread, "syscall"));
     std::string line;
     if (!std::getline(file, line)) break;
     if (line != "running") return parse_system_call(line);
