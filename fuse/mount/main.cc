@@ -19,6 +19,7 @@
 #include "fuse/fs/filesystem.h"
 #include "fuse/mount/caller/rights.h"
 #include "fuse/mount/disk_cache/local_disk_cache.h"
+#include "fuse/mount/kernel/owners.h"
 #include "fuse/mount/restart/keeper.h"
 #include "fuse/mount/restart/replace.h"
 #include "fuse/mount/restart/takeover.h"
@@ -219,6 +220,10 @@ Problem run(const Options& options, Launch& launch, Kept& kept) {
         fmt::format(
             "the previous mount process had too little memory to hand over its state: unmount {} and mount it again",
             options.mount_point)};
+  if (is_mapped_to_false_root())
+    return Failure{Exit::failed,
+                   "owners cannot be translated in nested user namespaces, so this user's files would belong to root: "
+                   "mount outside, and bind the mount into this namespace"};
   asio::io_context io(1);
   AsioRuntime runtime(io, AsioRuntime::Suspension::counts);
   const Inspection inspection(runtime);

@@ -46,10 +46,19 @@ std::optional<std::uint32_t> IdMap::here(std::uint32_t outside) const {
   return std::nullopt;
 }
 
+std::uint32_t IdMap::unmapped() const {
+  // Each turn steps over one range, and the numbers wrap around.
+  std::uint64_t id = kNobody;
+  for (std::size_t turn = 0; turn < ranges_.size(); ++turn)
+    for (const auto& range : ranges_)
+      if (id >= range.here && id - range.here < range.count) id = (range.here + range.count) % kAllNumbers;
+  return static_cast<std::uint32_t>(id);
+}
+
 Owners::Shown Owners::shown(const wire::Attr& attr) const {
   const bool open_to_all = attr.mode() & S_IWOTH;
-  return {users.here(attr.uid()).value_or(open_to_all ? users.somebody() : kNobody),
-          groups.here(attr.gid()).value_or(open_to_all ? groups.somebody() : kNobody)};
+  return {users.here(attr.uid()).value_or(open_to_all ? users.somebody() : users.unmapped()),
+          groups.here(attr.gid()).value_or(open_to_all ? groups.somebody() : groups.unmapped())};
 }
 
 std::string Owners::acl_here(std::string value) const {
@@ -69,6 +78,13 @@ std::string Owners::acl_outside(std::string value) const {
 const Owners& owners() {
   static const Owners known{IdMap(text_of("/proc/self/uid_map")), IdMap(text_of("/proc/self/gid_map"))};
   return known;
+}
+
+bool is_mapped_to_false_root() {
+  const auto root = owners().users.here(0);
+  struct stat of_machines_root{};
+  return !owners().users.same() && root && ::stat("/proc/version", &of_machines_root) == 0 &&
+         of_machines_root.st_uid != *root;
 }
 
 }  // namespace chordfs::mount

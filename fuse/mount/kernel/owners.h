@@ -4,7 +4,7 @@
 // such a namespace makes there belongs to the user who made the namespace.
 //
 // Of nested namespaces only the innermost is translated: a process cannot see the maps of those around it.
-// Pure, but for owners(). Any thread.
+// Pure, but for the last two functions. Any thread.
 
 #include <cstdint>
 #include <optional>
@@ -26,6 +26,8 @@ class IdMap {
   std::uint32_t outside(std::uint32_t here) const;
   /// None for who does not exist here.
   std::optional<std::uint32_t> here(std::uint32_t outside) const;
+  /// One who does not exist here, so that no process has the rights of an unknown owner.
+  std::uint32_t unmapped() const;
   /// One who does exist here: root, as a rule.
   std::uint32_t somebody() const { return ranges_.empty() ? 0 : static_cast<std::uint32_t>(ranges_.front().here); }
 
@@ -59,5 +61,8 @@ inline constexpr std::uint32_t kNobody = 65534;
 
 /// Of this process, as they were when it was first asked: the maps of a namespace are written once.
 const Owners& owners();
+/// Returns true if the map leads to the root of an outer namespace who is not the machine's root. What that user
+/// creates would belong to root in the ring.
+bool is_mapped_to_false_root();
 
 }  // namespace chordfs::mount

@@ -91,5 +91,18 @@ TEST(Owners, UsersAndGroupsHaveTheirOwnMaps) {
   EXPECT_FALSE((Owners{owners.users, IdMap("")}.same()));
 }
 
+TEST(Owners, AnUnknownOneIsShownAsNoUserOfTheNamespace) {
+  wire::Attr attr;
+  attr.set_mode(0600);
+  attr.set_uid(1234);
+  attr.set_gid(1234);
+  for (const auto* map : {"0 100000 1", "0 100000 65536", "65536 300000 10\n0 100000 65536", "65534 2000 4294901761"}) {
+    const Owners owners{IdMap(map), IdMap(map)};
+    const auto shown = owners.shown(attr);
+    EXPECT_EQ(owners.users.outside(shown.uid), kNobody) << map;
+    EXPECT_EQ(owners.groups.outside(shown.gid), kNobody) << map;
+  }
+}
+
 }  // namespace
 }  // namespace chordfs::mount

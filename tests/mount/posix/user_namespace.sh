@@ -82,6 +82,14 @@ getfacl -pcn "$m/directory" | contains "^default:group:$group:r--" || fail "the 
 [ "$(stat -c %a:%u "$m")" = 1777:0 ] || fail "the directory of all was changed"
 step "what is made in a user namespace belongs to its user outside, and others' files stay theirs"
 
+# shellcheck disable=SC2016  # The inner shell expands this.
+unshare -m bash -c 'mount --bind "$0/fuse" /dev/fuse && exec "$@"' "$work" \
+  setpriv --reuid $user --regid $group --clear-groups env HOME="$work/home" CHORDFS_KEYS="$keys" PATH="$work/programs:$PATH" \
+  unshare -Urm unshare -Urm sh -c 'chordfs-mount "$0" --via "$1" && umount "$0"' "$work/home/m" "$(peer a)" \
+  >"$work/log/nested" 2>&1 && fail "a mount in nested user namespaces would act as root"
+grep -q 'nested user namespaces' "$work/log/nested" || fail "in nested namespaces: $(cat "$work/log/nested")"
+step "nested user namespaces are refused"
+
 part() { CHORDFS_TEST=$work unshare --mount python3 "$here/posix/user_namespace.py" "$@" || fail "$1"; }
 part root_keeps_set_gid "$m"
 step "root of a user namespace keeps the set-gid bit for its own groups"
