@@ -141,7 +141,7 @@ wire::Remover Namespace::remover_of(const Caller& caller, Ino removed) {
   // Process IDs are unique on one machine only.
   remover.set_process(core_.client.last_session() ^ (std::uint64_t{caller.process} << 32U));
   const auto* creator = creators_.find(removed);
-  remover.set_by_creator(creator != nullptr && *creator == caller.process);
+  remover.set_by_creator(creator != nullptr && creator->first == caller.process && creator->second == caller.uid);
   return remover;
 }
 
@@ -203,7 +203,7 @@ awaitable<Result<wire::Attr>> Namespace::make(EntryPlace place, NewObject object
   if (place.name == kSnapshotsName) CO_TRY_VOID(co_await check_not_snapshots(place));
   CO_TRY(const auto charge, co_await quotas_.charge_name(place.dir));
   auto made = co_await make_inode(std::move(place), std::move(inode), how, call);
-  if (made && caller.process != 0) creators_.put(made->ino(), caller.process);
+  if (made && caller.process != 0) creators_.put(made->ino(), {caller.process, caller.uid});
   co_return made;
 }
 

@@ -66,7 +66,8 @@ class Namespace {
 
   static constexpr std::size_t kCreatorsMax = 4096;
 
-  Lru<Ino, std::uint32_t> creators_{kCreatorsMax};  ///< These processes have made the newest inodes.
+  /// These processes and users have made the newest inodes. A file server is one process for all its users.
+  Lru<Ino, std::pair<std::uint32_t, std::uint32_t>> creators_{kCreatorsMax};
   /// A new directory shares its parent's count of inodes for as long as it stays in the parent's arc.
   Lru<Ino, std::shared_ptr<std::size_t>> tree_sizes_{kCreatorsMax};
   std::size_t files_since_departure_ = 0, directories_since_departure_ = 0;

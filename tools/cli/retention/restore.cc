@@ -78,6 +78,11 @@ awaitable<Result<Chosen>> read_and_choose(Runtime& runtime, TrashReader* reader,
   }
   show_status("");
   const auto choice = choose(facts, at);
+  if (choice.temporary > 0)
+    fmt::print(stderr,
+               "Note: {} left in the trash as temporary, because the creator removed them within minutes. "
+               "chordfs trash lists them, and restore takes them by name.\n",
+               count_text(choice.temporary, "name"));
   Chosen chosen{.keys = {}, .removed = 0, .moment = choice.moment, .first_is_directory = {}};
   for (std::size_t i = 0; i < facts.size(); ++i) {
     if (!choice.chosen[i]) continue;

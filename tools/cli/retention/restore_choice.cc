@@ -85,6 +85,8 @@ ItemFacts ItemFacts::of(const Item& item, std::size_t parent) {
 
 RestoreChoice choose(const std::deque<ItemFacts>& items, std::optional<std::int64_t> at) {
   auto candidates = lasting_removals(items);
+  std::vector<bool> is_lasting(items.size());
+  for (const auto i : candidates) is_lasting[i] = true;
   if (at) {
     std::erase_if(candidates, [&](std::size_t i) { return items[i].at < *at || items[i].born > *at; });
     std::ranges::reverse(candidates);
@@ -96,6 +98,10 @@ RestoreChoice choose(const std::deque<ItemFacts>& items, std::optional<std::int6
                        .moment = at.value_or(candidates.empty() ? 0 : items[candidates.back()].at)};
   std::set<std::pair<std::size_t, decltype(ItemFacts::name)>> names;
   for (const auto i : candidates) choice.chosen[i] = names.emplace(items[i].parent, items[i].name).second;
+  // The deletion may have begun with a temporary file.
+  const auto from = at.value_or(choice.moment - kRunGap.count());
+  for (std::size_t i = 0; i < items.size(); ++i)
+    choice.temporary += items[i].is_removed && !is_lasting[i] && items[i].at >= from ? 1 : 0;
 
   // What comes back needs its directory. Items stand after theirs, so one pass from the end reaches all of them.
   for (std::size_t i = items.size(); i-- > 0;)

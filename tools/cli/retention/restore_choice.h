@@ -32,6 +32,7 @@ struct ItemFacts {
 struct RestoreChoice {
   std::vector<bool> chosen;  ///< This has an element for each item. One item at most is chosen for each name.
   std::int64_t moment = 0;
+  std::size_t temporary = 0;  ///< So many removals since about the moment were left out as temporary files.
 };
 
 /// Without `at`, the moment is just before the last deletion began. That is what one process has removed, if that
