@@ -200,28 +200,44 @@ awaitable<Result<void>> make_with_parents(FileSystem& files, std::string path) {
   co_return there.type() == wire::FILE_DIRECTORY ? Result<void>() : made;
 }
 
-awaitable<Result<void>> remove_entries(FileSystem& files, Ino dir, std::string path, Precondition check) {
+/// One path grows and shrinks with the descent. A copy for each level would need memory in the square of the depth.
+static awaitable<Result<void>> remove_at(FileSystem& files, EntryPlace place, std::string& path,
+                                         const Precondition& check);
+
+static awaitable<Result<void>> remove_below(FileSystem& files, Ino dir, std::string& path, const Precondition& check) {
   // Each page is read from the start, because the entries listed before have been removed.
-  for (;;) {
+  for (const auto length = path.size();;) {
     auto entries = co_await files.read_directory(dir, 0, kEntriesPerAsk, false);
     if (!entries) co_return about(path, entries.error());
     if (entries->empty()) co_return Result<void>();
-    for (const auto& entry : *entries)
-      CO_TRY_VOID(co_await remove_all(files, {dir, entry.name}, joined(path, entry.name), check));
+    for (const auto& entry : *entries) {
+      path.append(path.empty() || path.ends_with('/') ? "" : "/").append(entry.name);
+      CO_TRY_VOID(co_await remove_at(files, {dir, entry.name}, path, check));
+      path.resize(length);
+    }
   }
 }
 
-awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path, Precondition check) {
+static awaitable<Result<void>> remove_at(FileSystem& files, EntryPlace place, std::string& path,
+                                         const Precondition& check) {
   CO_TRY(auto there, co_await look_at(files, place));
   if (!there) co_return Result<void>();
   bool directory = there->type() == wire::FILE_DIRECTORY;
-  if (directory) CO_TRY_VOID(co_await remove_entries(files, there->ino(), path, check));
+  if (directory) CO_TRY_VOID(co_await remove_below(files, there->ino(), path, check));
   if (check) CO_TRY_VOID(co_await check());
   auto removed = directory ? co_await files.remove_directory(place.dir, place.name, 0, caller())
                            : co_await files.unlink(place.dir, place.name, 0, caller());
   // Another program may have removed it meanwhile (not_found), which is just as good.
   if (!removed && removed.code() != Errc::not_found) co_return about(path, removed.error());
   co_return Result<void>();
+}
+
+awaitable<Result<void>> remove_entries(FileSystem& files, Ino dir, std::string path, Precondition check) {
+  co_return co_await remove_below(files, dir, path, check);
+}
+
+awaitable<Result<void>> remove_all(FileSystem& files, EntryPlace place, std::string path, Precondition check) {
+  co_return co_await remove_at(files, std::move(place), path, check);
 }
 
 std::deque<std::string> split_path(const std::string& path) {
