@@ -44,6 +44,12 @@ class RollBack {
     undo_.add("remove unfinished copies (.chordfs-restore-*)",
               [unfinished = unfinished_](FileSystem& files) { return remove_unfinished(files, unfinished); });
     CO_TRY_VOID(co_await lift_quotas());
+    // What comes back must not be readable through a directory that was opened to more users since.
+    for (const auto& dir : plan_.directories) {
+      if (dir.today.ino() == 0 || (dir.today.flags() & kFlagsSticking) != 0) continue;
+      CO_TRY(const auto xattrs, co_await read_xattrs(files_, dir.then));
+      CO_TRY_VOID(co_await restrict_to(files_, dir.today, {dir.then, xattrs}));
+    }
     for (const auto& dir : plan_.directories) CO_TRY_VOID(co_await remove_from(dir));
     for (auto& dir : plan_.directories) {
       if (dir.today.ino() == 0) {
@@ -62,8 +68,13 @@ class RollBack {
       set.flags = flags;
       CO_TRY_VOID(co_await files_.set_attributes(ino, set));
     }
+    if (std::ranges::any_of(plan_.directories,
+                            [](const auto& dir) { return dir.changes_quota && dir.then.has_quota(); }))
+      CO_TRY_VOID(co_await prepare_for_quota(dynamic_cast<RingClient&>(files_.client()),
+                                             plan_.directories.front().today.ino()));
     // Last, because each name that comes or goes moves a directory's time, and a flag may forbid it.
     for (const auto& dir : plan_.directories) {
+      if (dir.today.read_only()) continue;
       auto done = co_await restore_attributes(dir.then, dir.today.ino());
       if (done && dir.changes_quota) done = co_await set_quota(files_.client(), dir.today.ino(), dir.then.quota());
       if (!done) co_return about(dir.path, done.error());

@@ -23,6 +23,8 @@ Error forbidden(const std::string& path, std::string_view why) {
 }
 
 Result<void> check_flags(const wire::Attr& attr, const std::string& path) {
+  if (attr.read_only())
+    return forbidden(path, "would have to change, but is a mirror: restore the directories beside it, or with --to");
   if ((attr.flags() & kFlagsSticking) == 0) return {};
   return forbidden(
       path, "would have to change, but is immutable or append-only: run chattr -ia on it first, or restore with --to");
@@ -106,7 +108,9 @@ class RollBackPlanner {
       add({.parent = index, .name = name, .path = joined(dir.path, name), .then = attr, .today = there});
     }
 
-    if ((dir.today.flags() & kFlagsSticking) != 0) {
+    // Only the top of a mirror has the attribute.
+    if (index > 0 && plan_.directories[dir.parent].today.read_only()) dir.today.set_read_only(true);
+    if ((dir.today.flags() & kFlagsSticking) != 0 || dir.today.read_only()) {
       // Flags do not forbid a change of themselves, or of a quota.
       auto wanted = dir.then;
       wanted.set_flags(dir.today.flags());

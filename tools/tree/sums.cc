@@ -18,8 +18,9 @@ constexpr Duration kWalkLookEvery = 500ms;
 /// After so long every mount that is at work has heard of a new limit.
 constexpr Duration kInForceAfter = fs::kAncestorsKnownFor + 300ms;
 
-/// Mounts look for quotas from now on, and the sums that their grants rest on are whole.
-awaitable<Result<void>> prepare_for_quota(RingClient& client, Ino dir) {
+}  // namespace
+
+awaitable<Result<void>> prepare_for_quota(RingClient& client, std::uint64_t dir) {
   bool is_first = false;
   CO_TRY_VOID(co_await change_settings(client, [&](wire::RingSettings& settings) {
     is_first = is_first || !settings.quotas();
@@ -37,7 +38,6 @@ awaitable<Result<void>> prepare_for_quota(RingClient& client, Ino dir) {
     co_await client.runtime().sleep(kWalkLookEvery);
   }
 }
-}  // namespace
 
 std::string amount_text(const wire::Amount& amount) {
   return fmt::format("{} in {} file{}", human(bytes_of(amount)), amount.files(), amount.files() == 1 ? "" : "s");

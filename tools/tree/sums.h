@@ -15,7 +15,9 @@ std::string amount_text(const wire::Amount& amount);
 awaitable<Result<std::size_t>> count_unwalked(Client& client);
 /// Needs a session. A limit of zero removes the quota.
 awaitable<Result<void>> set_quota(Client& client, std::uint64_t dir, wire::Amount limit);
-/// Does the same also for a ring's first quota, and returns when all mounts enforce it.
+/// Has mounts look for quotas from now on, and completes the recursive usage that their grants rest on.
+awaitable<Result<void>> prepare_for_quota(RingClient& client, std::uint64_t dir);
+/// Does both, also for a ring's first quota, and returns when all mounts enforce it.
 awaitable<Result<void>> enforce_quota(RingClient& client, std::uint64_t dir, wire::Amount limit);
 /// No other arc has anything to add to the usage of such a directory, so a new volume costs the same in any ring.
 awaitable<Result<bool>> is_unused(Client& client, std::uint64_t dir);
