@@ -22,16 +22,17 @@ struct CacheSizes {
   /// Returns the largest block that each of so many streams can keep cached beside its window.
   std::uint64_t whole_block_bytes(std::size_t streams) const { return block_bytes / streams / 2; }
 
-  std::uint64_t dirty_bytes;                 ///< Written and not committed; then writers wait.
-  std::uint64_t commit_bytes;                ///< Of one file: that much is committed at once.
-  std::size_t blocks_queued;                 ///< Written blocks on their way, or waiting for it.
-  std::size_t block_bytes;                   ///< Blocks that were read.
-  std::size_t fetch_bytes;                   ///< Blocks that are on their way here.
-  std::uint64_t window_bytes;                ///< The read-ahead of one stream.
-  std::size_t puts;                          ///< Large blocks that are on their way to the nodes.
-  std::size_t answer_bytes;                  ///< What arcs answered and leased.
-  std::size_t delegated_bytes;               ///< Delegated directories take about 500 bytes for a file.
-  std::size_t map_bytes;                     ///< Where the blocks of open files are.
+  std::uint64_t dirty_bytes;    ///< Written and not committed; then writers wait.
+  std::uint64_t commit_bytes;   ///< Of one file: that much is committed at once.
+  std::size_t blocks_queued;    ///< Written blocks on their way, or waiting for it.
+  std::size_t block_bytes;      ///< Blocks that were read.
+  std::size_t fetch_bytes;      ///< Blocks that are on their way here.
+  std::uint64_t window_bytes;   ///< The read-ahead of one stream.
+  std::size_t puts;             ///< Large blocks that are on their way to the nodes.
+  std::size_t answer_bytes;     ///< What arcs answered and leased.
+  std::size_t delegated_bytes;  ///< Delegated directories take about 500 bytes for a file.
+  std::size_t map_bytes;        ///< Where the blocks of open files are.
+  std::uint32_t piece_extents;  ///< A sequential reader of a fragmented file asks for so many of them at a time.
   std::size_t names, versions, directories;  ///< How many are remembered.
 };
 
@@ -54,6 +55,7 @@ inline CacheSizes::CacheSizes(std::uint64_t all) {
   answer_bytes = share(4);
   delegated_bytes = share(8);
   map_bytes = share(2);
+  piece_extents = static_cast<std::uint32_t>(std::clamp<std::size_t>(map_bytes / 8 / kExtentCost, 1024, 1U << 20));
   names = share(2) / kNameCost;
   versions = share(1) / kVersionCost;
   directories = share(1) / kDirectoryCost;

@@ -145,6 +145,11 @@ awaitable<Result<std::shared_ptr<const MapPiece>>> Reader::ask_for_piece(std::sh
     to = is_sequential ? to : std::min(to, range.to);
     extents_max = 0;
   }
+  // Whole pieces of a fragmented file would evict each other: that of the reader, and that of its read-ahead.
+  if (is_sequential && inode->contents.is_fragmented()) {
+    from = offset;
+    extents_max = core_.sizes.piece_extents;
+  }
   // A page that begins at `offset` reaches beyond it, so there are two at most.
   for (;; from = offset) {
     wire::Query query;
