@@ -105,6 +105,12 @@ std::uint64_t list_folder(int top, unsigned folder, std::vector<CachedFile>& fil
   return bytes;
 }
 
+/// Each group gets its share of the free space, which must not be smaller than a block.
+std::uint64_t size_of_disk(const std::filesystem::path& path) {
+  struct statvfs disk{};
+  return ::statvfs(path.c_str(), &disk) == 0 && disk.f_blocks > 0 ? disk.f_blocks * disk.f_frsize : UINT64_MAX;
+}
+
 }  // namespace
 
 CacheDirectory::CacheDirectory(std::filesystem::path parent, std::uint64_t bytes_max, std::string ring)
@@ -112,7 +118,8 @@ CacheDirectory::CacheDirectory(std::filesystem::path parent, std::uint64_t bytes
       path_(parent_ / fmt::format("chordfs-{}", ::geteuid())),
       bytes_max_(bytes_max),
       ring_(std::move(ring)),
-      allowances_(std::clamp<std::uint64_t>(std::bit_floor(bytes_max / kGroupBytesMin), 1, kFolders)) {}
+      allowances_(std::clamp<std::uint64_t>(std::bit_floor(std::min(bytes_max, size_of_disk(parent_)) / kGroupBytesMin),
+                                            1, kFolders)) {}
 
 CacheDirectory::Name CacheDirectory::name_of(const fs::BlockRange& range) const {
   auto key = ring_ + range.block;
