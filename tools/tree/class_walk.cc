@@ -15,6 +15,7 @@
 namespace chordfs::cli {
 
 namespace {
+constexpr Duration kFreedWithin = 20s, kRetryFullEvery = 2s;
 
 constexpr std::size_t kFilesAtOnce = 16;
 constexpr Duration kHealthTrustedFor = 2s;
@@ -174,8 +175,16 @@ class ClassWalk {
     const bool is_concerned = request_.scope != Scope::ageing || dir.is_repeat || wanted != dir.number ||
                               ages_into(classes_, dir.number, class_of(*attr));
     std::uint64_t moved = 0;
-    const auto done = is_concerned ? co_await move_file(*attr, wanted, moved) : Result<void>();
-    if (done.code() == Errc::disk_full) CO_TRY_VOID(co_await keep_writable(entry.ino, wanted));
+    auto done = is_concerned ? co_await move_file(*attr, wanted, moved) : Result<void>();
+    for (auto& runtime = files_.client().runtime(); done.code() == Errc::disk_full;) {
+      CO_TRY_VOID(co_await keep_writable(entry.ino, wanted));
+      // Where the classes share disks, the blocks that have just moved are about to leave space.
+      if (runtime.now() >= moved_at_ + kFreedWithin) break;
+      co_await runtime.sleep(kRetryFullEvery);
+      full_.reset(wanted);
+      const auto again = co_await files_.get_attributes(entry.ino);
+      done = again ? co_await move_file(*again, wanted, moved) : again.error();
+    }
     ++applied_.files;
     applied_.files_moved += moved > 0 ? 1 : 0;
     applied_.bytes_moved += moved;
@@ -197,6 +206,7 @@ class ClassWalk {
     co_return co_await files_.migrate(
         attr.ino(), {.before_copy = std::bind_front(&ClassWalk::before_copy, this), .moved = [&](std::uint64_t bytes) {
                        moved += bytes;
+                       moved_at_ = files_.client().runtime().now();
                        advance(bytes);
                      }});
   }
@@ -249,6 +259,7 @@ class ClassWalk {
   std::vector<Directory> pending_;
   std::set<Ino> linked_;  ///< These files of the present directory have several names, and were visited.
   ClassSet full_;
+  Time moved_at_ = Time::min();
   bool is_refused_ = false;  ///< The key may not change classes.
   std::uint64_t reached_ = 0;
   Applied applied_;
