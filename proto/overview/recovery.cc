@@ -21,6 +21,7 @@ struct Orphaned {
   std::uint64_t term = 0;
   const wire::Status::Arc* best = nullptr;
   Endpoint at;
+  std::set<std::string> replicas;  ///< These nodes answer, and have one.
 };
 
 auto how_much(const wire::Status::Arc& row) {
@@ -106,6 +107,7 @@ Recovery plan_recovery(const ArcMap& arcs, const std::vector<wire::Status>& stat
       if (row.arc() >= arcs.count()) continue;
       auto& arc = all[row.arc()];
       arc.led |= row.has_leader();
+      arc.replicas.insert(status.peer().node());
       arc.relies_on_lost |= relies_on(is_lost, row);
       arc.term = std::max(arc.term, row.term());
       if (arc.best && how_much(*arc.best) >= how_much(row)) continue;
@@ -125,8 +127,9 @@ Recovery plan_recovery(const ArcMap& arcs, const std::vector<wire::Status>& stat
     std::vector<Endpoint> missing;
     for (const auto& voter : arc.best->voters())
       if (!here.contains(voter.node())) missing.push_back(endpoint_of(voter));
-    // Those that are left are about to choose a leader.
-    if (2 * missing.size() < static_cast<std::size_t>(arc.best->voters_size())) continue;
+    // Those that are left are about to choose a leader. The best replica may have missed that a voter was removed.
+    const auto has_replica = [&](const wire::Peer& voter) { return arc.replicas.contains(voter.node()); };
+    if (2 * std::ranges::count_if(arc.best->voters(), has_replica) > arc.best->voters_size()) continue;
     std::ranges::copy_if(missing, std::inserter(recovery.silent, recovery.silent.end()),
                          [&](const Endpoint& voter) { return !lost.contains(voter); });
     for (const auto& voter : arc.best->voters())

@@ -66,6 +66,15 @@ TEST(Recovery, WhoIsNotSaidToBeLostMayHaveMore) {
   EXPECT_EQ(plan_recovery(kOneArc, {says(3, 5, 40)}, {at(1)}).silent, std::set{at(2)});
 }
 
+TEST(Recovery, AVoterThatHasDroppedItsReplicaMakesNoMajority) {
+  auto without = says(2, 5, 40);
+  without.clear_arcs();
+  const auto recovery = plan_recovery(kOneArc, {without, says(3, 5, 40)}, {at(1), at(4)});
+  ASSERT_EQ(recovery.steps.size(), 1U);
+  EXPECT_EQ(recovery.steps[0].at, at(3));
+  EXPECT_FALSE(recovery.given_up.contains(node(2).node()));
+}
+
 TEST(Recovery, AMajorityHelpsItself) {
   EXPECT_TRUE(plan_recovery(kOneArc, {says(2, 5, 40), says(3, 5, 40)}, {at(1)}).steps.empty());
   auto follows = says(3, 5, 40);
