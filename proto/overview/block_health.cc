@@ -59,6 +59,9 @@ BlockHealth::BlockHealth(const PlacementTable& table,
     row.is_reachable = std::cmp_greater_equal(
         std::ranges::count_if(listed.listed(), [this](NodeIndex node) { return answers_[node]; }),
         layout_.read_quorum());
+    // The new holder of a single replica answers, but has nothing that it could not fetch.
+    if (!layout_.is_coded() && row.holders == 1 && row.complete.empty() && !listed.formers().empty())
+      row.is_reachable = std::ranges::any_of(listed.formers(), [this](NodeIndex node) { return answers_[node]; });
     is_moving_ = is_moving_ || !listed.formers().empty();
     std::ranges::sort(row.complete);
     rows_.insert(std::move(row));

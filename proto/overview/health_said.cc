@@ -16,6 +16,8 @@ constexpr std::size_t kNamedMax = 256;
 /// While arcs change hands a look may find nobody who leads them: worth another one.
 constexpr int kLooksMax = 5;
 constexpr Duration kLookAgainAfter = 300ms, kVisitSkewMax = 3s;
+/// An arc that has had no leader for so long is not about to get one, as with a full disk or a broken link.
+constexpr Duration kElectionMax = 15s;
 
 /// A node whose first disk hangs has withdrawn from the ring, and what it says of its replicas is out of date.
 void drop_stalled(std::vector<wire::Status>& statuses) {
@@ -197,7 +199,8 @@ void look_for_voters(ArcHealth& arc, ArcNumber number, const Health& health,
   const bool known = std::ranges::any_of(followed, [&](const auto& node) { return answer.contains(node); });
   // The nodes answer at different moments, so a voter's own answer may be from before its promotion.
   if (arc.leaderless.value_or(kVisitSkewMax) < kVisitSkewMax) there.merge(named);
-  arc.choosing = known || (!there.empty() && static_cast<int>(there.size()) >= majority_among(voters));
+  const bool has_majority = !there.empty() && static_cast<int>(there.size()) >= majority_among(voters);
+  arc.choosing = known || (has_majority && arc.leaderless.value_or(0s) < kElectionMax);
 }
 
 /// Adds what voters say of their own blocks to what their leaders say of them.

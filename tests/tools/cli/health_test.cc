@@ -208,6 +208,10 @@ TEST_F(HealthTest, ArcsBetweenTwoLeadersHaveTheirMajority) {
   EXPECT_FALSE(seen.well());
   EXPECT_THAT(text(), HasSubstr("3 arcs are electing a leader"));
   EXPECT_THAT(text(), Not(HasSubstr("recover")));
+  for (auto& status : statuses)
+    for (auto& row : *status.mutable_arcs())
+      if (!row.has_leader()) row.set_leaderless(wire::milliseconds_of(20s));
+  EXPECT_EQ(health().count(Copies::no_majority), 3U) << "an election that does not end is an outage";
 }
 
 TEST_F(HealthTest, ALeaderThatHasJustHandedOverIsNoLoss) {
