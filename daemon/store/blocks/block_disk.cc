@@ -169,6 +169,11 @@ awaitable<Result<void>> BlockDisk::test_read() {
   co_return read.code() == Errc::io_error ? read.error() : Result<void>();
 }
 
+awaitable<void> BlockDisk::test() {
+  // A drained disk may be unmounted at any moment.
+  if (is_active() && !is_busy()) std::ignore = co_await note_write(co_await test_write());
+}
+
 awaitable<bool> BlockDisk::recover(DiskOwner owner) {
   using enum Failure::Kind;
   if (failure_->kind == absent) co_return (co_await open(Opens::known, owner)).has_value();

@@ -84,6 +84,8 @@ class BlockDisk final : public Volume {
   /// Returns what the marker said when the disk was opened.
   DiskOwner owner() const { return DiskOwner::parse(owner_line_); }
 
+  /// Fails the disk if it refuses a write. Without I/O nothing else notices a filesystem that has shut down.
+  awaitable<void> test();
   /// Tests a failed disk, and returns true if it works again. Each relapse makes the next test wait longer.
   awaitable<bool> recover(DiskOwner owner);
 

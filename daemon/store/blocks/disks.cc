@@ -18,7 +18,7 @@ namespace chordfs {
 namespace {
 
 constexpr std::string_view kDisksKey = "z";
-constexpr Duration kWatchSpaceEvery = 250ms, kLookForDiskEvery = 2s;
+constexpr Duration kWatchSpaceEvery = 250ms, kLookForDiskEvery = 2s, kTestDiskEvery = 30s;
 constexpr std::uint64_t kQuarantineMarginMax = std::uint64_t{1} << 30;
 constexpr std::uint64_t kMetadataMarginMin = std::uint64_t{64} << 20;
 /// A sound hard disk stays below this, and gets its share of the blocks also beside an SSD.
@@ -190,13 +190,16 @@ awaitable<void> Disks::stop() {
 }
 
 awaitable<void> Disks::watch(DiskNumber number) {
-  for (;;) {
+  for (auto test_at = runtime_.now() + kTestDiskEvery;;) {
     auto& disk = *disks_.at(number);
     if (disk.is_forgotten()) {
       // A read that was running may have left its file open.
       disk.close_files();
     } else if (!disk.failure()) {
-      std::ignore = co_await disk.space();
+      if (co_await disk.space() && number != 0 && runtime_.now() >= test_at) {
+        test_at = runtime_.now() + kTestDiskEvery;
+        co_await disk.test();
+      }
     } else if (co_await disk.recover(owner_)) {
       spdlog::info("the disk {} is back", printable(disk.record().path()));
       changed_();

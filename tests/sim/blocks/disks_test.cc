@@ -10,6 +10,14 @@ using DiskCommands = StoreBed;
 using DiskFailures = StoreBed;
 using DiskRoom = StoreBed;
 
+TEST_F(DiskFailures, AnIdleDiskThatRefusesWritesIsNoticed) {
+  set_state("/a", VolumeState::read_only);
+  EXPECT_EQ(ls("/a").failure(), "");
+  runtime.advance(35s);
+  EXPECT_TRUE(ls("/a").read_only());
+  EXPECT_EQ(ls("/b").failure(), "");
+}
+
 TEST_F(DiskCommands, EachSurvivesAPowerLoss) {
   const auto expect_durable = [&](Errc outcome, const std::string& state) {
     EXPECT_EQ(outcome, Errc::ok) << state;
