@@ -132,6 +132,11 @@ awaitable<Result<int>> upgrade(RingClient& client, bool check) {
     co_return kDone;
   }
   CO_TRY(const auto bytes, co_await bytes_that_upgrade_moves(client, statuses));
+  if (const auto settings = co_await read_settings(client); settings && !settings->holds().empty())
+    fmt::print(stderr,
+               "Note: other rings mirror directories of this one. After the upgrade, a mirror works only on "
+               "machines that run version {}.\n",
+               CHORDFS_VERSION);
   if (check) {
     fmt::print("all nodes and mounts run version {}: run chordfs upgrade to enable all its features\n",
                CHORDFS_VERSION);
