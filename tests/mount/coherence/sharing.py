@@ -303,7 +303,33 @@ def a_lock_holder_reads_up_to_the_end_that_the_last_one_left():
         assert os.stat(f"{MOUNTS[1]}/size{number}").st_size == len(first) + (-1) ** number * len(MOUNTS), number
 
 
-for test in (a_follower_sees_each_line_once_and_in_order, write_only_handles_agree_with_cached_and_mapped_pages,
+def a_lookup_does_not_hide_the_end_from_an_open_file():
+    """A lock delegation without cached pages leaves a recall nothing to drop."""
+    for number in range(10):
+        here, there = (f"{mount}/box{number}" for mount in MOUNTS[:2])
+        writer, other = os.open(here, os.O_WRONLY | os.O_CREAT), os.open(there, os.O_WRONLY)
+        fcntl.flock(other, fcntl.LOCK_SH)
+        fcntl.flock(other, fcntl.LOCK_UN)
+        for _ in range(20):
+            os.stat(there)
+            end = os.lseek(writer, 0, os.SEEK_END) + os.write(writer, b"one\n")
+            assert os.lseek(other, 0, os.SEEK_END) == end
+            os.write(other, b"two\n")
+        os.close(writer)
+        os.close(other)
+
+
+def a_mapped_write_does_not_undo_a_later_utimes():
+    with open(f"{MOUNTS[0]}/dated", "w+b", buffering=0) as file:
+        file.write(bytes(PAGE))
+        with mmap.mmap(file.fileno(), PAGE) as mapping:
+            mapping[:3] = b"new"
+            os.utime(file.fileno(), (1000, 1000))
+    assert os.stat(f"{MOUNTS[1]}/dated").st_mtime == 1000
+
+
+for test in (a_lookup_does_not_hide_the_end_from_an_open_file, a_mapped_write_does_not_undo_a_later_utimes,
+             a_follower_sees_each_line_once_and_in_order, write_only_handles_agree_with_cached_and_mapped_pages,
              a_busy_mapping_does_not_undo_write_only_handles, each_read_sees_the_calls_before_it,
              a_call_does_not_hide_the_end_from_the_next_read, a_reader_gets_no_zeros_after_a_truncation,
              a_reader_does_not_zero_a_write_after_a_truncation,
