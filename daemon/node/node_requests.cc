@@ -395,6 +395,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   status.set_relaxed(ring_->relaxed());
   status.set_zone(config_.zone);
   status.set_host(config_.host);
+  if (config_.guard && config_.guard->own_key()) status.set_key(config_.guard->own_key()->says.key.bytes());
   status.set_open_files_max(config_.open_files_max);
   status.set_clock(runtime_.wall_now());
   status.mutable_metadata_damage()->set_store(store_watch_->damage().has_value());

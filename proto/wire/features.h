@@ -74,6 +74,7 @@ inline constexpr Feature kRingTime{9};         ///< One wrong clock ends nothing
 inline constexpr Feature kSessionEpochs{
     9};                                   ///< Sessions after a recovery have higher numbers, whatever the clocks did.
 inline constexpr Feature kMirrorKeys{9};  ///< A mirror retires its own keys, and releases only its own failback.
+inline constexpr Feature kRevokedTokens{9};   ///< A revocation withdraws the tokens that the member has created.
 inline constexpr Feature kStorageClasses{9};  ///< Inodes and blocks have a class, and arcs a table for each.
 }  // namespace feature
 

@@ -175,6 +175,18 @@ wire::Answer withdraw(MutableRecords& records, std::int64_t now, const std::stri
   return {};
 }
 
+std::vector<std::string> tokens_of(const Records& records, const std::string& creator) {
+  std::vector<std::string> hashes;
+  const auto all = keys_with_prefix(invite_key(""));
+  records.scan(all.from, all.to, [&](std::string_view key, std::string_view value) {
+    wire::Invite invite;
+    CHECK(invite.ParseFromArray(value.data(), static_cast<int>(value.size())), "a token does not parse");
+    if (invite.invited_by() == creator) hashes.emplace_back(key.substr(all.from.size()));
+    return true;
+  });
+  return hashes;
+}
+
 wire::Answer revoke(MutableRecords& records, std::int64_t now, const std::string& by, const std::string& name) {
   const auto key = records.get(member_name_key(name));
   if (!key) return refusal(Errc::not_found, fmt::format("no member is called {}: see \"chordfs keys\"", name));
@@ -189,6 +201,8 @@ wire::Answer revoke(MutableRecords& records, std::int64_t now, const std::string
   records.put(revoked_key(number), *key);
   if (role_of(member->role()) == Role::node) records.put(listed_only_key(), "");
   note_event(records, now, by, "revoked " + name);
+  if (supports(level_of(records), feature::kRevokedTokens))
+    for (const auto& hash : tokens_of(records, name)) withdraw(records, now, by, hash);
   return answer_with(*std::move(member));
 }
 

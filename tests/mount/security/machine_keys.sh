@@ -29,6 +29,16 @@ wait_until "the mount logs that it is revoked" 60 grep -q 'error.*the ring refus
 kill_mount m
 step "a machine loses both keys and its token, and its mount says so"
 
+long=storage-node-07.europe-west4-a.c.acme-production-1234.internal
+join_as long_root "$long" root admin
+join_as long_daemon "$long" daemon node
+chordfs revoke "$long" --via "$via" >"$work/log/out"
+is "the keys revoked of a host whose name does not fit beside a user's" "$(grep -c 'is revoked' "$work/log/out")" 2
+join_as other_admin admin-host root admin
+node_key=$(chordfs keys --via "$via" --json | field '[m["name"] for m in j["members"] if m["role"] == "node" and not m["revoked"]][0]')
+CHORDFS_KEYS=$work/other_admin fails_saying 'go on accepting it' chordfs revoke "$node_key" --via "$via"
+step "a long host name loses both keys, and a key that the ring would go on accepting is refused"
+
 unused=$(token node)
 chordfs revoke --token "$unused" --via "$via" >/dev/null
 CHORDFS_KEYS=$work/again fails_saying withdrawn chordfs join "$via" "$unused"

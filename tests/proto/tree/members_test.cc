@@ -228,6 +228,17 @@ TEST_F(Members, OneKeyOpensOnlySoManySessions) {
   EXPECT_EQ(error_of(world.apply(1, open)), Errc::ok);
 }
 
+TEST_F(Members, ARevocationEndsTheMembersTokensInTheSameEntry) {
+  add('f', "founder");
+  add('o', "other");
+  invite('t', Role::admin);
+  invite('u', Role::admin);
+  revoke("other");
+  EXPECT_EQ(error_of(enrol('t', 'a', "a")), Errc::ok);
+  revoke("founder");
+  EXPECT_NE(error_of(enrol('u', 'b', "b")), Errc::ok);
+}
+
 TEST_F(Members, OnceANodeWasRevokedOnlyListedKeysCount) {
   add('a', "a", Role::node);
   add('b', "b", Role::rw);

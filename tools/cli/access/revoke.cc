@@ -4,12 +4,14 @@
 #include <algorithm>
 #include <iostream>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "proto/base/text/words.h"
 #include "proto/client/whole_ring.h"
 #include "proto/keys/token.h"
+#include "proto/wire/rights.h"
 #include "tools/cli/access/members.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/subcommand.h"
@@ -31,8 +33,40 @@ std::string_view machine_of(std::string_view member) {
 /// "db2-2" may be a second key on db2, or be the machine that has replaced it under its host name.
 bool may_be_on(std::string_view member, std::string_view machine) {
   const auto own = machine_of(member);
-  return own == machine || (own.starts_with(std::string(machine) + "-") &&
-                            own.find_first_not_of("0123456789", machine.size() + 1) == std::string_view::npos);
+  const auto dash = own.rfind('-');
+  const bool has_number = dash != std::string_view::npos && dash + 1 < own.size() &&
+                          own.find_first_not_of("0123456789", dash + 1) == std::string_view::npos;
+  const auto is_host = [&](std::string_view host) {
+    return member.size() >= kMemberNameBytesMax ? machine.starts_with(host) : host == machine;
+  };
+  return is_host(own) || (has_number && is_host(own.substr(0, dash)));
+}
+
+/// A name of the greatest length may have lost the end of its host. It counts if no other machine begins like that.
+bool is_on(const wire::Member& member, std::string_view machine, const Members& all) {
+  const auto own = machine_of(member.name());
+  if (own == machine) return true;
+  return member.name().size() >= kMemberNameBytesMax && machine.starts_with(own) &&
+         std::ranges::none_of(all.members, [&](const wire::Member& other) {
+           const auto its = machine_of(other.name());
+           return other.revoked() == 0 && its.starts_with(own) && !machine.starts_with(its);
+         });
+}
+
+/// A node always accepts its own key, so revoking one that most nodes have would not end it.
+Result<void> check_not_shared(const wire::Member& member, const std::vector<wire::Status>& statuses) {
+  std::set<std::string> hosts;
+  std::size_t nodes = 0;
+  for (const auto& status : statuses) {
+    if (status.key() != member.key()) continue;
+    hosts.insert(status.host());
+    ++nodes;
+  }
+  if (hosts.size() <= 1 && 2 * nodes <= statuses.size()) return {};
+  return {Errc::not_permitted,
+          fmt::format("the key of {} is in use by {} of the ring, which would go on accepting it. Nothing was revoked: "
+                      "first let their machines join for keys of their own, and restart the nodes",
+                      printable(member.name()), count_text(nodes, "node"))};
 }
 
 awaitable<Result<void>> withdraw(RingClient& client, wire::Invite invite) {
@@ -60,7 +94,7 @@ awaitable<Result<int>> revoke_keys(RingClient& client, RevokeAsked asked) {
   std::vector<std::string> chosen, spared;
   for (const auto& member : all.members) {
     if (member.revoked() != 0) continue;
-    if (member.name() == asked.name || (!asked.only && machine_of(member.name()) == asked.name))
+    if (member.name() == asked.name || (!asked.only && is_on(member, asked.name, all)))
       chosen.push_back(member.name());
     else if (may_be_on(member.name(), machine_of(asked.name)))
       spared.push_back(member.name());
@@ -76,6 +110,11 @@ awaitable<Result<int>> revoke_keys(RingClient& client, RevokeAsked asked) {
           Errc::not_permitted,
           fmt::format("{} is your own key, which you cannot revoke yourself: revoke it from another machine",
                       printable(member.name()))};
+  // A ring that cannot be walked must not keep a stolen key alive.
+  const auto statuses = (co_await client.walk(false)).value_or(std::vector<wire::Status>());
+  for (const auto& member : all.members)
+    if (member.revoked() == 0 && std::ranges::count(chosen, member.name()) > 0)
+      CO_TRY_VOID(check_not_shared(member, statuses));
 
   for (const auto& name : chosen) {
     wire::Operation operation;
@@ -86,8 +125,7 @@ awaitable<Result<int>> revoke_keys(RingClient& client, RevokeAsked asked) {
   for (const auto& name : spared)
     fmt::print("{} is still a member. If it is on the machine that you meant to revoke, run `chordfs revoke {}`\n",
                printable(name), shell_word(name));
-  // A revoked member could otherwise join again with a token that it has made. Expired ones go too, so that
-  // this depends on no clock.
+  // Before feature::kRevokedTokens the revocation leaves them. Expired ones go too, so that this depends on no clock.
   for (const auto& invite : all.invites) {
     if (std::ranges::count(chosen, invite.invited_by()) == 0) continue;
     if (const auto done = co_await withdraw(client, invite); !done)

@@ -10,6 +10,7 @@
 
 #include "proto/base/at_once.h"
 #include "proto/base/text/utf8.h"
+#include "proto/base/text/words.h"
 #include "proto/snapshots/ring_time.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/where.h"
