@@ -37,7 +37,7 @@
 namespace chordfs {
 
 struct RingWorldOptions {
-  std::uint64_t seed = 1;
+  std::uint64_t seed = default_seed();
   int arc_bits = 4;
   std::uint64_t entries_max = kEntriesMax;
   int positions = 2;

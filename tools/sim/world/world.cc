@@ -1,11 +1,17 @@
 #include "tools/sim/world/world.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "proto/base/check.h"
 #include "tools/sim/world/incarnation.h"
 
 namespace chordfs {
+
+std::uint64_t default_seed() {
+  const char* seed = std::getenv("CHORDFS_SIM_DEFAULT_SEED");  // NOLINT(concurrency-mt-unsafe): there is one thread.
+  return seed == nullptr ? 1 : std::strtoull(seed, nullptr, 10);
+}
 
 World::World(WorldOptions options)
     : options_(options),

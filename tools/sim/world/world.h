@@ -36,8 +36,11 @@
 
 namespace chordfs {
 
+/// Returns 1, or CHORDFS_SIM_DEFAULT_SEED. Other values show whether a directed test passes only by its timing.
+std::uint64_t default_seed();
+
 struct WorldOptions {
-  std::uint64_t seed = 1;
+  std::uint64_t seed = default_seed();
   std::size_t trace_lines = Trace::kLinesDefault;
 };
 
