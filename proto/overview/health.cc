@@ -91,7 +91,19 @@ int ArcHealth::tolerance() const {
 
 int ArcHealth::spare_voters_without(const std::set<std::string>& nodes) const {
   if (!led) return -1;
-  return beyond_both(members, [&](const Member& member) { return member.whole() && !nodes.contains(member.node); });
+  const auto spare_without = [&](const std::string& also) {
+    return beyond_both(members, [&](const Member& member) {
+      return member.whole() && !nodes.contains(member.node) && member.node != also;
+    });
+  };
+  auto spare = spare_without({});
+  for (const auto& link : broken_links) {
+    const auto relays = std::ranges::count_if(link.relays, [&](const auto& node) { return !nodes.contains(node); });
+    // A majority needs a relay, or must do without one end.
+    spare =
+        std::min(spare, std::max({static_cast<int>(relays) - 1, spare_without(link.one), spare_without(link.other)}));
+  }
+  return spare;
 }
 
 int ArcHealth::tolerance_without(const std::set<std::string>& nodes) const {

@@ -72,6 +72,11 @@ struct ArcHealth {
     bool has_data = false;
     std::shared_ptr<const BlockHealth> blocks = {};  ///< This is null while the table is unknown.
   };
+  /// Two of its members reach each other only through one of the relays.
+  struct BrokenLink {
+    std::string one, other;
+    std::set<std::string> relays;
+  };
   bool led = false;    ///< By somebody who answers.
   std::string leader;  ///< As in NodeHealth; empty: none.
   /// Not led, but most of its voters are there: they are about to have a leader.
@@ -81,6 +86,7 @@ struct ArcHealth {
   std::shared_ptr<const BlockHealth> blocks;  ///< This is null while the members keep the arc's blocks.
   bool is_planned = true;                     ///< Its placement tables are as the newest roster wants them.
   std::vector<ClassBlocks> classes = {};      ///< These follow the default class, of which `blocks` tells.
+  std::vector<BrokenLink> broken_links = {};
 
   bool is_moving() const;
   /// Returns the known tables of the default class and of the classes that have data.

@@ -203,6 +203,26 @@ void look_for_voters(ArcHealth& arc, ArcNumber number, const Health& health,
   arc.choosing = known || (has_majority && arc.leaderless.value_or(0s) < kElectionMax);
 }
 
+void add_broken_links(Health& health) {
+  std::map<std::string, std::string> answering;
+  for (const auto& node : health.nodes)
+    if (node.answers) answering[node.at.text()] = node.node;
+  std::set<std::pair<std::string, std::string>> broken;
+  for (const auto& link : health.partial_failures)
+    if (link.kind == PartialFailure::Kind::broken_link && answering.contains(link.node) &&
+        answering.contains(link.peer))
+      broken.insert(std::minmax(answering[link.node], answering[link.peer]));
+  for (const auto& [one, other] : broken) {
+    ArcHealth::BrokenLink link{.one = one, .other = other, .relays = {}};
+    for (const auto& [address, node] : answering)
+      if (node != one && node != other && !broken.contains(std::minmax(node, one)) &&
+          !broken.contains(std::minmax(node, other)))
+        link.relays.insert(node);
+    for (auto& arc : health.arcs)
+      if (arc.votes(one) && arc.votes(other)) arc.broken_links.push_back(link);
+  }
+}
+
 /// Adds what voters say of their own blocks to what their leaders say of them.
 void add_lacking_blocks(Health& health, const std::vector<wire::Status>& statuses) {
   for (const auto& status : statuses) {
@@ -347,6 +367,7 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, std::vector<wire::Status>
   for (const auto& node : health.nodes) addresses.insert(node.at.text());
   for (const auto& node : health.lost) addresses.insert(node.at.text());
   health.partial_failures = partial_failures_of(statuses, addresses);
+  add_broken_links(health);
   return health;
 }
 

@@ -214,6 +214,18 @@ TEST_F(HealthTest, ArcsBetweenTwoLeadersHaveTheirMajority) {
   EXPECT_EQ(health().count(Copies::no_majority), 3U) << "an election that does not end is an outage";
 }
 
+TEST_F(HealthTest, TheOnlyRelayOfABrokenLinkCannotBeLost) {
+  nodes(3);
+  lead_all({1, 2, 3});
+  auto& fault = *statuses[0].mutable_work()->add_link_faults();
+  fault.set_kind(wire::LinkFault::BROKEN);
+  fault.set_to(endpoint_of(peer(3)).text());
+  const auto seen = health();
+  EXPECT_EQ(seen.can_lose(), 0);
+  for (const int node : {1, 2, 3})
+    EXPECT_EQ(seen.arcs[0].tolerance_without({hex(peer(node).node())}), node == 2 ? -1 : 0) << node;
+}
+
 TEST_F(HealthTest, ALeaderThatHasJustHandedOverIsNoLoss) {
   nodes(3);
   for (ArcNumber arc = 0; arc < 4; ++arc) *follower(statuses[0], arc).mutable_leader() = peer(2);
