@@ -31,6 +31,24 @@ fails_saying 'mirrors /data' try_add /copies/data "$token"
 fails_saying nested chordfs invite mirror /copies
 step "wrong targets are refused"
 
+mkdir "$a/shared" "$a/shared/home" "$b/work"
+echo old >"$b/work/old"
+add_mirror /shared
+chordfs mirror sync /shared
+chordfs snapshot /shared/home monday
+chordfs snapshot / night
+mkdir "$a/shared/home/.snapshots"
+echo later >"$a/shared/later"
+chordfs mirror sync /shared
+is "a file beside a name that cannot be mirrored" "$(cat "$b/shared/.snapshots/latest/later")" later
+rm "$b/work/old"
+echo new >"$b/work/new"
+fails_saying 'is a mirror.*Nothing was changed' chordfs snapshot restore / night
+is "the files after a refused restore" "$(ls "$b/work")" new
+chordfs snapshot rm / night
+chordfs mirror rm /shared
+step "a round passes over the name of a secondary's own snapshots, and a restore does not begin on a mirror"
+
 add_mirror /gone
 rmdir "$a/gone"
 fails_saying 'was removed' chordfs mirror sync /gone

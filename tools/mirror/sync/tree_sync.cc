@@ -167,6 +167,12 @@ class TreeSync {
   // ---- Names ----
 
   awaitable<Result<void>> sync_name(const Inode& dir, const Pair& pair) {
+    if (pair.name == kSnapshotsName && dir.copy.has_snapshots()) {
+      if (pair.right.ino() != 0)
+        spdlog::warn("{} is not mirrored, because its directory has snapshots here. Rename it at the primary",
+                     printable(pair.path));
+      co_return Result<void>();
+    }
     const Place place{dir.copy.ino(), pair.name};
     Inode inode{.newer = pair.right, .found_in = pair.above};
     CO_TRY(const bool is_broken, co_await is_broken_in(newer_, dir.newer, pair.name, pair.right));
