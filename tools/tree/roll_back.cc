@@ -13,6 +13,7 @@
 #include "proto/snapshots/tree_view.h"
 #include "proto/wire/map_pages.h"
 #include "proto/wire/posix/amount.h"
+#include "proto/wire/posix/inode_flags.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
 #include "tools/tree/attributes.h"

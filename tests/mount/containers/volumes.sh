@@ -93,6 +93,18 @@ ask 2 Remove copied | contains 'a container on host1' || fail "the end of docker
 is "the last Unmount, and the removal" "$(ask 1 Unmount copied) $(ask 2 Remove copied)" '{} {}'
 step "uses with one mount ID are counted"
 
+ask 1 Create kept >/dev/null
+on_host 1 sh -ec "cd $volumes/kept; mkdir below; touch a b c d"
+chordfs snapshot /volumes/kept/below one --via "$(peer a)" >/dev/null
+ask 1 Remove kept | contains 'has snapshots' || fail "a volume with a snapshot below its top is not refused"
+chordfs snapshot rm /volumes/kept/below one --via "$(peer a)" >/dev/null
+on_host 1 chattr +i "$volumes/kept/c"
+ask 1 Remove kept | contains 'is immutable' || fail "a volume with an immutable file is not refused"
+is "the files after refused removals" "$(on_host 1 ls "$volumes/kept" | xargs)" "a b below c d"
+on_host 1 chattr -i "$volumes/kept/c"
+is "the removal" "$(ask 1 Remove kept)" '{}'
+step "a volume that cannot be removed whole keeps all its files"
+
 is "a repeated Create" "$(for host in 1 2; do ask $host Create quick '"class":"fast"'; echo; done | xargs)" '{} {}'
 ask 2 Create quick '"class":"default"' | contains 'another class' || fail "a volume passes for one of another class"
 ask 1 Remove quick >/dev/null

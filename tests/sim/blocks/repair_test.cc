@@ -88,8 +88,8 @@ TEST(Repair, ALeaveWaitsForAFailedDiskWithOnlyReplicasUnlessItIsForced) {
     BlockBed bed({}, options);
     for (const auto node : bed.ring.serving_nodes()) bed.ring.disk(node).options().capacity_bytes /= 100;
     bed.wait(10s);
-    Bed::write(bed.far, std::string(bed.contents.bytes.view()));
-    ASSERT_EQ(Bed::sync(bed.far), Errc::ok);
+    bed.write(bed.far, std::string(bed.contents.bytes.view()));
+    ASSERT_EQ(bed.sync(bed.far), Errc::ok);
     RingWorld::Index holder = 0;
     while (stored_blocks(bed.ring.disk(holder)).empty()) ++holder;
     bed.block = stored_blocks(bed.ring.disk(holder)).front().id;

@@ -200,6 +200,7 @@ TEST(SnapshotDiff, WalksForTooManyNames) {
   ShellBed bed;
   bed.sh("mkdir dir/a; write dir/a/f 1; snapshot dir old; chmod dir; chmod dir/a/f");
   DiffOptions options{.dir = bed.dir, .older = bed.taken.at("old").cut(), .enough = 2};
+  EXPECT_EQ(diff_lines(bed, options), "M. Ma/f");
   options.names_max = 1;
   EXPECT_EQ(Bed::call(bed.near, [&](FileSystem& files) { return list_changed_names(files.client(), options); }).code(),
             Errc::not_supported);

@@ -51,6 +51,8 @@ TEST(Choose, LeavesTemporaryFilesUnlessTheyAreNamed) {
   const std::deque items{ItemFacts(), with_origin(removed_at(0, "notes", 900), 1, 5),
                          with_origin(removed_at(0, "journal", 910), 908, 6, true)};
   EXPECT_EQ(choose(items, std::nullopt).chosen, std::vector({true, true, false}));
+  EXPECT_EQ(choose(items, std::nullopt).temporary, 1U);
+  EXPECT_EQ(choose(items, 911 * kOneSecond).temporary, 0U);
   EXPECT_EQ(choose(items, 909 * kOneSecond).chosen, std::vector({false, false, false}));
   EXPECT_EQ(choose({with_origin(removed_at(ItemFacts::kTop, "journal", 910), 908, 6, true)}, std::nullopt).chosen,
             std::vector({true}));
