@@ -190,7 +190,34 @@ awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client
   co_return answers;
 }
 
+awaitable<Result<ArcNumber>> arc_of_entry(Client& client, std::uint64_t dir, std::string name) {
+  wire::Query query;
+  query.mutable_read_partitions()->set_dir(dir);
+  auto arc = client.arc_of_ino(dir);
+  CO_TRY(const auto listed, co_await client.query(arc, std::move(query)));
+  for (const auto from : listed.partitions())
+    if (from <= name_hash(name)) arc = arc_of_partition(client.arcs(), dir, from);
+  co_return arc;
+}
+
 // ---- Sums ----
+
+awaitable<Result<void>> recount_sums(RingClient& client) {
+  CO_TRY_VOID(co_await require_feature(client, feature::kUsageRecount));
+  for (const bool forgets : {true, false}) {
+    const auto recount = [&](std::size_t arc) -> awaitable<Result<void>> {
+      wire::Operation operation;
+      operation.mutable_recount_sums()->set_forgets(forgets);
+      for (;;) {
+        CO_TRY(const auto answer, accepted(co_await client.operate(static_cast<ArcNumber>(arc), operation)));
+        if (!answer.has_carried_to()) co_return Result<void>();
+        operation.mutable_recount_sums()->set_after(answer.carried_to());
+      }
+    };
+    CO_TRY_VOID(co_await at_once(client.runtime(), client.arcs().count(), kArcsAskedAtOnce, recount));
+  }
+  co_return co_await settle_sums(client);
+}
 
 awaitable<Result<void>> settle_sums(Client& client) {
   wire::Query query;

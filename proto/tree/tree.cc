@@ -197,6 +197,9 @@ wire::Answer apply_operation(const Moment& moment, MutableRecords& records, cons
     case wire::Operation::kChangeSnapshots:
       if (!supports(level_of(records), feature::kSnapshotCatalog) || moment.own_arc.number != 0) break;
       return change_catalog(records, operation.change_snapshots(), moment.now);
+    case wire::Operation::kRecountSums:
+      if (!supports(level_of(records), feature::kUsageRecount)) break;
+      return recount_sums(records, operation.recount_sums());
     case wire::Operation::KIND_NOT_SET:
       break;
   }

@@ -89,6 +89,7 @@ Role needed(const wire::Operation& operation) {
       return change.has_begin() || change.has_finish() || change.has_unmarked() ? Role::node : Role::admin;
     }
     case wire::Operation::kPutSettings:
+    case wire::Operation::kRecountSums:
       return Role::admin;
     case wire::Operation::kWalked:
     case wire::Operation::kExpire:

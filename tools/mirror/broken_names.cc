@@ -7,22 +7,11 @@
 #include "proto/base/at_once.h"
 #include "proto/client/whole_ring.h"
 #include "proto/snapshots/tree_view.h"
-#include "proto/wire/posix/names.h"
 
 namespace chordfs::mirror {
 
 namespace {
 constexpr std::size_t kDirectoriesReadAtOnce = 16;
-
-awaitable<Result<ArcNumber>> arc_of_name(Client& client, const BrokenName& name) {
-  wire::Query query;
-  query.mutable_read_partitions()->set_dir(name.dir);
-  auto arc = client.arc_of_ino(name.dir);
-  CO_TRY(const auto listed, co_await client.query(arc, std::move(query)));
-  for (const auto from : listed.partitions())
-    if (from <= name_hash(name.name)) arc = arc_of_partition(client.arcs(), name.dir, from);
-  co_return arc;
-}
 }  // namespace
 
 awaitable<Result<std::vector<BrokenName>>> find_broken_names(Client& client, std::uint64_t top) {
@@ -60,7 +49,7 @@ awaitable<Result<void>> remove_broken_names(Client& client, const std::vector<Br
 
     wire::Transaction transaction;
     auto& part = *transaction.add_parts();
-    CO_TRY(const auto arc, co_await arc_of_name(client, name));
+    CO_TRY(const auto arc, co_await arc_of_entry(client, name.dir, name.name));
     part.set_arc(arc);
     auto& remove = *part.add_steps()->mutable_remove();
     remove.set_dir(name.dir);

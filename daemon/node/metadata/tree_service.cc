@@ -377,6 +377,7 @@ awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Dura
     case wire::Operation::kPutSettings:
     case wire::Operation::kChangeSnapshots:
     case wire::Operation::kNoteSums:
+    case wire::Operation::kRecountSums:
       break;
     case wire::Operation::kOpenSession:
     case wire::Operation::kCloseSession:

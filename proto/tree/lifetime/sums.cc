@@ -132,6 +132,27 @@ wire::Answer note_sums(State& state, const wire::NoteSums& operation) {
   return ascent.finish();
 }
 
+wire::Answer recount_sums(MutableRecords& records, const wire::RecountSums& operation) {
+  wire::Answer answer;
+  std::vector<std::uint64_t> dirs;
+  std::size_t seen = 0;
+  records.scan(keys_with_prefix(sum_key(operation.after())).to, keys_with_prefix(sum_version_key()).to,
+               [&](std::string_view key, std::string_view) {
+                 if (dirs.empty() || dirs.back() != number_in(key)) dirs.push_back(number_in(key));
+                 if (++seen == kCarriedAtOnce) answer.set_carried_to(dirs.back());
+                 return !answer.has_carried_to();
+               });
+  for (const auto dir : dirs) {
+    auto sum = load_sum(records, dir);
+    if (operation.forgets()) {
+      erase_all(records, sum_key(dir));
+      sum.others.Clear();
+    }
+    put_sum(records, dir, sum);
+  }
+  return answer;
+}
+
 void forget_sums(MutableRecords& records, std::uint64_t dir) {
   // An inode here may still count in it: its part of the last removal can be finished late.
   auto sum = load_sum(records, dir);

@@ -18,6 +18,7 @@ TUNABLE(std::size_t, kCarryVisitsMax, 2048, 2);
 
 wire::Answer carry(State& state, const wire::Carry& operation);
 wire::Answer note_sums(State& state, const wire::NoteSums& operation);
+wire::Answer recount_sums(MutableRecords& records, const wire::RecountSums& operation);
 /// The directory's inode is purged.
 void forget_sums(MutableRecords& records, std::uint64_t dir);
 bool has_sum_news(const Records& records);

@@ -58,6 +58,29 @@ TEST_F(SumRecords, ALateNoteChangesNothing) {
   EXPECT_EQ(bytes_of(world_.query(0, query).sum()), 2 * kMegabyte);
 }
 
+TEST_F(SumRecords, ARecountReplacesANoteThatIsAheadOfItsSender) {
+  grow(file_, kMegabyte, 2);
+  const auto right = sum(kRootIno);
+  wire::Operation ahead;
+  auto& note = *ahead.mutable_note_sums()->add_notes();
+  note.set_dir(kRootIno);
+  note.set_from(1);
+  note.set_version(1000);
+  *note.mutable_amount() = wire::amount_of(8 * kMegabyte, 16);
+  world_.apply(0, ahead);
+  ASSERT_NE(sum(kRootIno), right);
+  for (const bool forgets : {true, false})
+    for (std::uint32_t arc = 0; arc < 4; ++arc)
+      for (std::optional<std::uint64_t> after = 0; after;) {
+        wire::Operation operation;
+        operation.mutable_recount_sums()->set_forgets(forgets);
+        operation.mutable_recount_sums()->set_after(*after);
+        const auto answer = world_.apply(arc, operation);
+        after = answer.has_carried_to() ? std::optional(answer.carried_to()) : std::nullopt;
+      }
+  EXPECT_EQ(sum(kRootIno), right);
+}
+
 TEST_F(SumRecords, AMovedTreeLeavesOneSumAndEntersAnother) {
   settle();
   move(top_, "inner", other_);

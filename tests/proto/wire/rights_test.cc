@@ -101,6 +101,7 @@ const std::map<std::string, Role> kTable = {
     {"operation/walked", Role::node},
     {"operation/expire", Role::node},
     {"operation/put_settings", Role::admin},
+    {"operation/recount_sums", Role::admin},
     {"operation/change_snapshots", Role::admin},
     {"operation/carry", Role::node},
     {"operation/note_sums", Role::node},
