@@ -60,7 +60,9 @@ KindTraits traits_of(Finding::Kind kind) {
     case bad_record:
       return {"bad_record", Severity::damaged, "an inode has inconsistent metadata", kCopyAway};
     case bad_link:
-      return {"bad_link", Severity::damaged, "a directory and an inode disagree", kCopyAway};
+      return {"bad_link", Severity::damaged, "a directory and an inode disagree",
+              "If `chordfs recover` was interrupted, or had an older version, repeat it with --yes. Otherwise copy the "
+              "files that can still be read to a new place, and report this output as a bug."};
     case link_count:
       return {"link_count", Severity::damaged, "an inode has a wrong link count, entry count or size", kCopyAway};
     case block_count:

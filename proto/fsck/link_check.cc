@@ -137,7 +137,14 @@ awaitable<Result<void>> LinkCheck::confirm(Links suspects) {
         now.ends = inodes[i]->SerializeAsString() + '/' + entries[i]->SerializeAsString();
         now.times = now.ends == before[i].ends ? before[i].times + 1 : 1;
         if (now.times == kEqualReadsNeeded) {
-          findings_.push_back(*std::move(finding));
+          report_.findings.push_back(*std::move(finding));
+          if (!links[i].partition() && is_present(*entries[i]) != is_present(*inodes[i]))
+            report_.broken_links.push_back({.dir = links[i].dir(),
+                                            .hash = links[i].hash(),
+                                            .ino = links[i].ino(),
+                                            .name = entries[i]->name(),
+                                            .type = static_cast<wire::FileType>(inodes[i]->type()),
+                                            .is_linked = inodes[i]->nlink() > 0});
           continue;
         }
       }
@@ -184,7 +191,8 @@ awaitable<Result<void>> LinkCheck::confirm_loop(std::vector<std::uint64_t> loop)
     if (!holds(first[i]) || !holds(second[i]) || first[i]->version() != second[i]->version()) co_return Result<void>();
   }
   const auto ino = std::ranges::min(loop);
-  findings_.push_back({.kind = Finding::Kind::directory_loop, .arc = arcs_.client().arc_of_ino(ino), .ino = ino});
+  report_.findings.push_back(
+      {.kind = Finding::Kind::directory_loop, .arc = arcs_.client().arc_of_ino(ino), .ino = ino});
   co_return Result<void>();
 }
 

@@ -11,15 +11,15 @@
 #include <vector>
 
 #include "proto/fsck/arc_queries.h"
-#include "proto/fsck/finding.h"
+#include "proto/fsck/ring_check.h"
 
 namespace chordfs::fsck {
 
 class LinkCheck {
  public:
   /// `back_references` is as in wire::CheckRecords.
-  LinkCheck(ArcQueries& arcs, bool back_references, std::vector<Finding>& findings)
-      : arcs_(arcs), back_references_(back_references), findings_(findings) {}
+  LinkCheck(ArcQueries& arcs, bool back_references, Report& report)
+      : arcs_(arcs), back_references_(back_references), report_(report) {}
 
   /// Checks the links that the page leaves open, and notes its directories.
   awaitable<Result<void>> check(const wire::CheckPage& page);
@@ -44,7 +44,7 @@ class LinkCheck {
 
   ArcQueries& arcs_;
   const bool back_references_;
-  std::vector<Finding>& findings_;
+  Report& report_;
   std::vector<std::pair<std::uint64_t, std::uint64_t>> parents_;  ///< Each directory and its parent.
   std::uint64_t changing_ = 0;
 };

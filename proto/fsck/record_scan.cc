@@ -54,7 +54,7 @@ class RecordScan {
         back_references_(back_references),
         check_blocks_(std::move(check_blocks)),
         report_(report),
-        links_(arcs, back_references, report.findings) {}
+        links_(arcs, back_references, report) {}
 
   awaitable<Result<void>> run() {
     CO_TRY_VOID(co_await at_once(client_.runtime(), client_.arcs().count(), kArcsAtOnce,

@@ -30,12 +30,21 @@ struct Options {
   std::function<void(Phase, std::uint64_t done, std::uint64_t total)> progress = [](Phase, auto, auto) {};
 };
 
+/// A directory entry and an inode, of which only one knows the other.
+struct BrokenLink {
+  std::uint64_t dir = 0, hash = 0, ino = 0;
+  std::string name = {};  ///< It is empty if the entry is missing.
+  wire::FileType type = wire::FILE_NONE;
+  bool is_linked = false;  ///< The inode exists, and counts some name.
+};
+
 struct Report {
   std::size_t arcs = 0, copies = 0, filling = 0;  ///< Copies that are being filled are not compared.
   std::uint64_t blocks = 0, block_bytes = 0;      ///< These count every replica.
   std::uint64_t inodes = 0, entries = 0, extents = 0;
   std::uint64_t restored = 0;  ///< So many replicas were taken out of quarantines.
   std::vector<Finding> findings = {};
+  std::vector<BrokenLink> broken_links = {};  ///< Each is among the findings too.
   /// These sentences say what was left out although the ring is healthy, as with nodes of an older version.
   std::vector<std::string> unchecked = {};
 };

@@ -21,7 +21,7 @@ chordfs_library(chordfs_cli_admin
     access/invite.cc access/join.cc access/keys.cc access/members.cc access/revoke.cc access/secure.cc
     admin/background.cc admin/can_stop.cc admin/coding.cc admin/disk.cc admin/forget.cc admin/leave.cc
     admin/maintenance.cc admin/recover.cc admin/replicas.cc admin/setup.cc admin/timeouts.cc admin/upgrade.cc
-  DEPENDS chordfs_cli_frame chordfs_mirror PkgConfig::SYSTEMD)
+  DEPENDS chordfs_cli_frame chordfs_fsck chordfs_mirror PkgConfig::SYSTEMD)
 
 chordfs_library(chordfs_cli_retention
   SOURCES retention/du.cc retention/keep_deleted.cc retention/quota.cc retention/removed.cc retention/restore.cc

@@ -1,9 +1,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "proto/base/text/words.h"
 #include "proto/client/whole_ring.h"
+#include "proto/fsck/link_repair.h"
 #include "proto/overview/recovery.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/snapshots/catalog.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/reports/nodes.h"
@@ -27,6 +30,39 @@ awaitable<Result<Endpoint>> find_absent(RingClient& client, std::string typed) {
                               found.size(), typed)};
 }
 
+awaitable<Result<void>> repair_names(RingClient& client) {
+  client.make_transient();
+  CO_TRY_VOID(co_await client.open_session(session_name()));
+  const auto show = [](fsck::Phase, std::uint64_t done, std::uint64_t total) {
+    show_status(fmt::format("checking the names of arc {} of {}", done + 1, total));
+  };
+  const auto repaired = co_await fsck::repair_links(client, {.progress = show});
+  show_status("");
+  co_await client.close_session();
+  CO_TRY_VOID(repaired);
+  if (repaired->removed + repaired->adopted > 0)
+    fmt::print("of changes that were half undone, {} were kept and {} removed\n", count_text(repaired->adopted, "name"),
+               repaired->removed);
+  if (repaired->found > 0)
+    fmt::print("{} whose names were lost are in {}\n", count_text(repaired->found, "inode"), repaired->lost_and_found);
+  if (!repaired->refusals.empty())
+    co_return Error{repaired->refusals.front().code,
+                    fmt::format("{} could not be repaired, which chordfs verify lists ({})",
+                                count_text(repaired->refusals.size(), "name"), repaired->refusals.front().context)};
+  co_return Result<void>();
+}
+
+/// Arcs that have gone back to different moments disagree about names, and about the usage below directories.
+awaitable<Result<void>> reconcile(RingClient& client) {
+  auto done = co_await repair_names(client);
+  if (done.code() != Errc::cancelled)
+    if (const auto counted = co_await recount_sums(client); done && counted.code() != Errc::not_supported)
+      done = counted;
+  if (done) co_return done;
+  co_return Error{done.code(),
+                  "all arcs serve again, but may disagree: " + done.error().context + ". Repeat this command"};
+}
+
 awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> typed, bool sure) {
   std::set<Endpoint> lost;
   for (const auto& node : typed) {
@@ -38,6 +74,9 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
     fmt::print("{} arcs have no complete replica left: {}\n", recovery.gone.size(), fmt::join(recovery.gone, " "));
   if (recovery.steps.empty()) {
     fmt::print("no other arc needs recovery: each has a majority of its replicas\n");
+    // An earlier run may have been interrupted.
+    if (sure && recovery.gone.empty() && (co_await recovery_epoch(client)).value_or(0) > 0)
+      CO_TRY_VOID(co_await reconcile(client));
     co_return recovery.gone.empty() ? kDone : kFailed;
   }
   if (!sure) {
@@ -66,6 +105,7 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
       settings && (!settings->mirrors().empty() || !settings->holds().empty()))
     fmt::print(
         "Mirrors copy everything again, and keep their last commit until you remove it: see chordfs mirror status\n");
+  if (recovery.gone.empty()) CO_TRY_VOID(co_await reconcile(client));
   co_return recovery.gone.empty() ? kDone : kFailed;
 }
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include "fuse/fs/core/transactions.h"
 #include "proto/client/whole_ring.h"
+#include "proto/fsck/link_repair.h"
 #include "proto/fsck/ring_check.h"
 #include "proto/overview/health.h"
 #include "proto/overview/recovery.h"
@@ -401,6 +402,21 @@ awaitable<Result<void>> Administrator::recover(std::set<Endpoint> lost) {
     if (!recovery.gone.empty()) co_return Error{Errc::corrupt, "of some arcs no whole replica is left"};
     CO_TRY_VOID(co_await carry_out(client, recovery, lost, [](std::size_t) {}));
     std::ignore = co_await ask_for_verify(client);
+    co_return Result<void>();
+  });
+}
+
+awaitable<Result<void>> Administrator::reconcile() {
+  fresh_mount();
+  co_return co_await with_client([&](RingClient& client) -> awaitable<Result<void>> {
+    if (client.last_session() == 0) CO_TRY_VOID(co_await client.open_session("recover"));
+    CO_TRY(const auto repaired, co_await fsck::repair_links(client));
+    if (has(feature::kUsageRecount)) CO_TRY_VOID(co_await recount_sums(client));
+    // An immutable file or directory refuses its repair.
+    if (std::ranges::count(repaired.refusals, Errc::not_permitted, &Error::code) > 0) co_return Result<void>();
+    CO_TRY(const auto report, co_await fsck::check_ring(client, {.depth = fsck::Depth::metadata}));
+    for (const auto& link : report.broken_links)
+      ring_.violation(fmt::format("W10: after recover, directory {:x} and inode {:x} disagree", link.dir, link.ino));
     co_return Result<void>();
   });
 }

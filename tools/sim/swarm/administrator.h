@@ -54,6 +54,8 @@ class Administrator {
   /// `chordfs verify` must find no damage. At rest, any other finding is an error.
   awaitable<Result<void>> verify(Ring ring);
   awaitable<Result<void>> recover(std::set<Endpoint> lost);
+  /// This is the second half of `chordfs recover`.
+  awaitable<Result<void>> reconcile();
   /// Removes all snapshots and schedules, and empties the trash.
   awaitable<Result<void>> drop_history();
 

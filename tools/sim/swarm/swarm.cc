@@ -255,6 +255,7 @@ class Swarm {
   }
 
   void go_on_after_recovery() {
+    wait_until("W10: names cannot be repaired", [this] { return text_of(attempt(administrator_.reconcile())); });
     run_for(kAftermath);
     for (int added = 0; added < 2 && rng_.chance(0.7); ++added) ring_.add_node({ring_.serving_nodes().front()});
     wait_until("W10: no new node joins", [this] { return ring_.comes_or_goes() ? ring_.unsettled() : ""; });
