@@ -40,6 +40,8 @@ struct MapPiece {
   std::vector<wire::Extent> extents;            ///< By offset, not overlapping.
   std::map<std::string, std::uint64_t> used;    ///< How many bytes of each block the extents name.
   std::size_t loose = 0;                        ///< Bytes that the extents have themselves.
+  /// A sequential reader has fetched these blocks whole, for the short extent at this offset.
+  mutable std::map<std::string, std::uint64_t> fetched_for;
 
   /// Returns the extents that have any of the bytes [begin, end).
   std::span<const wire::Extent> overlapping(std::uint64_t begin, std::uint64_t end) const;

@@ -12,6 +12,7 @@
 namespace chordfs::fs {
 
 namespace {
+constexpr std::uint64_t kScatteredOneIn = 8;
 constexpr Duration kCheckTimeoutEvery = 100ms;
 /// Such parts of blocks are cached for reads that bypass the page cache.
 constexpr std::size_t kKeptPartBytesMax = 64U << 10;
@@ -183,6 +184,13 @@ void Reader::add_fetches(const MapPiece& piece, Range range, std::vector<Fetch>&
     // A block of which most has been written over is not worth fetching whole.
     bool worth = range.whole_blocks && extent.block_length() <= range.whole_bytes_max &&
                  piece.used.at(extent.block()) >= extent.block_length() / 4;
+    // Random writes scatter a block over the file, so it may be evicted between any two of its extents. Then it is not
+    // fetched whole again before the next pass.
+    if (worth && extent.length() < extent.block_length() / kScatteredOneIn) {
+      auto& first = piece.fetched_for.try_emplace(extent.block(), extent.offset()).first->second;
+      worth = extent.offset() <= first;
+      first = std::min(first, extent.offset());
+    }
     bool whole = worth || extent.block_length() <= kSmallBlockBytes;
     fetches.push_back({from, static_cast<std::uint32_t>(to - from), extent, whole, range.once, range.is_direct});
   }
