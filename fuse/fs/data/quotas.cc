@@ -268,11 +268,14 @@ awaitable<Result<void>> Quotas::wait_for_room(std::shared_ptr<Account> account, 
     {
       auto turn = co_await account->turn.acquire();
       if (has_room(*account, amount)) co_return Result<void>();
+      const auto asked = core_.runtime().now();
       CO_TRY(const auto grant, co_await ask(*account, {.needs = amount, .settles_ring = was_short}));
       if (!grant.is_short()) co_return Result<void>();
       // An outage of this mount is no reason to give up on the others.
       if (std::exchange(tenure, core_.session.tenure()) != core_.session.tenure())
         until = core_.runtime().now() + kQuotaWaitMax;
+      // The answer may come before the renewal that shows the outage.
+      if (core_.runtime().now() >= asked + kQuotaWaitMax) until = core_.runtime().now() + kQuotaWaitMax;
       if (grant.is_full() && was_full) account->refused_until = core_.runtime().now() + kRefusalKnownFor;
       REACHED_IF(grant.is_full() && was_full, "quota is full");
       REACHED_IF(!grant.is_full(), "quota waits for the grants of others");
