@@ -113,6 +113,7 @@ TEST(Repair, ComesBeforeTheReleaseOfAllOtherReplicas) {
     BlockBed bed;
     bed.write_file();
     bed.damage(rotten);
+    bed.ring.expect_replicas(1);
     bed.configure([](wire::RingSettings& settings) { settings.set_replicas(1); });
     bed.wait(60s);
     EXPECT_EQ(bed.shards(), "r");

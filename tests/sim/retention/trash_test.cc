@@ -206,20 +206,21 @@ TEST(TrashContents, ARemovalNotesItsUserAndWhetherTheCreatorMadeIt) {
   ShellBed bed({.arc_bits = 0, .keep_deleted = 24h});
   std::set<std::uint64_t> processes;
   for (const std::string how : {"unlink", "rmdir", "rename"}) {
-    for (const auto process : {1U, 2U}) {
-      const auto name = how + std::to_string(process);
-      const Caller remover{.uid = 7, .process = process};
+    for (const auto& [process, uid] : {std::pair(1U, 7U), {2U, 7U}, {1U, 8U}}) {
+      const auto name = how + std::to_string(process) + std::to_string(uid);
+      const Caller remover{.uid = uid, .process = process};
       bed.sh("write dir/new 1");
       Bed::run(bed.far, [&](FileSystem& files) -> awaitable<Result<void>> {
-        CO_TRY_VOID(co_await files.make(bed.dir, name, how == "rmdir" ? kNewDirectory : NewObject(), {.process = 1}));
+        CO_TRY_VOID(
+            co_await files.make(bed.dir, name, how == "rmdir" ? kNewDirectory : NewObject(), {.uid = 7, .process = 1}));
         CO_TRY_VOID(co_await files.sync_all());
         if (how == "unlink") co_return co_await files.unlink(bed.dir, name, 0, remover);
         if (how == "rmdir") co_return co_await files.remove_directory(bed.dir, name, 0, remover);
         co_return co_await files.rename(bed.dir, "new", bed.dir, name, Rename::plain, std::nullopt, 0, remover);
       });
       const auto removal = bed.trash(bed.dir, name).at(0).what;
-      EXPECT_EQ(removal.uid(), 7U) << name;
-      EXPECT_EQ(removal.by_creator(), process == 1) << name;
+      EXPECT_EQ(removal.uid(), uid) << name;
+      EXPECT_EQ(removal.by_creator(), process == 1 && uid == 7) << name;
       processes.insert(removal.process());
     }
   }

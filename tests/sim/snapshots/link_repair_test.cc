@@ -63,7 +63,8 @@ class LinkRepair : public testing::Test {
         paths.insert(shown);
         continue;
       }
-      for (const auto& name : ShellBed::ls(host, path)) left.emplace_back(path + "/" + name, shown + "/" + name);
+      for (const auto& name : ShellBed::ls(host, path))
+        left.emplace_back(fmt::format("{}/{}", path, name), fmt::format("{}/{}", shown, name));
     }
     return paths;
   }

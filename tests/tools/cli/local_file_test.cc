@@ -87,7 +87,7 @@ TEST_F(CliLocalTarget, PartOfAnotherVersionIsBegunAnew) {
     ASSERT_TRUE(target && target->write(0, Bytes::copy("cont")));
     target->keep();
   }
-  source.set_mtime(source.mtime() + 1);
+  source.set_ctime(source.ctime() + 1);
   auto target = LocalTarget::create(path, source, LocalTarget::Part::resumed);
   ASSERT_TRUE(target);
   EXPECT_EQ(target->begins_at(), 0U);
