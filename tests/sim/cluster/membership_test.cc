@@ -297,8 +297,11 @@ TEST(FirstDisk, CostsLeadershipOnlyWhileItIsSlowAndTenTimesSlowerThanTheOthers) 
     SCOPED_TRACE(own.count());
     Cluster bed(3);
     const auto node = bed.leader();
-    for (const auto one : bed.order) bed.ring.disk(one).options().latency.sync = one == node ? own : others;
-    for (int i = 0; i < 40; ++i) ASSERT_EQ(bed.log_event(), Errc::ok);
+    // The others come first: a node compares itself with what they have measured and told so far.
+    for (const auto time : {others, own}) {
+      for (const auto one : bed.order) bed.ring.disk(one).options().latency.sync = one == node ? time : others;
+      for (int i = 0; i < 40; ++i) ASSERT_EQ(bed.log_event(), Errc::ok);
+    }
     bed.wait(5s);
     EXPECT_EQ(bed.leader() == node, leads);
     bed.ring.disk(node).options().latency.sync = 1ms;

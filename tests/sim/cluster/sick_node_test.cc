@@ -341,7 +341,8 @@ TEST_F(SickNode, WaitsForACpuDoNotCountAsSlowSyncs) {
 }
 
 TEST_F(SickNode, WaitsForACpuDoNotHideASlowDisk) {
-  ring.disk(sick).options().latency.sync = 150ms;
+  // A simulated sync takes from half of this on.
+  ring.disk(sick).options().latency.sync = 300ms;
   ASSERT_EQ(change(), Errc::ok);
   use_for(10s);
   for (int turn = 0; turn < 200; ++turn) {
