@@ -27,6 +27,8 @@ constexpr Duration kRoundGap = 20ms, kRoundLateAfter = 30ms, kJoinCountsFor = 5s
 /// Under overload the window shrinks to this, and a join keeps its place for longer. Repairs get as many more.
 constexpr std::size_t kOverloadedWindow = 2;
 constexpr Duration kOverloadedJoinCountsFor = 30s;
+/// The signal lapses for moments, and one round with the full window would start joins that last for long.
+constexpr Duration kOverloadOutlasts = 5s;
 /// A node that keeps falling silent would lose each arc again by an election.
 constexpr Duration kSteadyBeforeLeading = 1500ms;
 }  // namespace
@@ -50,7 +52,7 @@ awaitable<void> ViewChanger::stop() {
 }
 
 awaitable<void> ViewChanger::rounds() {
-  for (;;) {
+  for (Time overloaded_until = Time::min();;) {
     co_await wake_.wait_for(runtime_, runtime_.jitter(kRoundEvery));
     // The gap gathers the nudges of many arcs, and its lateness shows how long heartbeats wait here.
     const auto due = runtime_.now() + kRoundGap;
@@ -63,7 +65,8 @@ awaitable<void> ViewChanger::rounds() {
     }
     moved_ = 0;
     const auto arcs = hooks_.arcs();
-    const bool is_overloaded = hooks_.is_overloaded();
+    if (hooks_.is_overloaded()) overloaded_until = runtime_.now() + kOverloadOutlasts;
+    const bool is_overloaded = runtime_.now() < overloaded_until;
     if (is_overloaded) window_ = std::min(window_, kOverloadedWindow);
     std::erase_if(moving_until_, [&](const auto& one) {
       if (one.second > runtime_.now()) return false;
