@@ -26,7 +26,10 @@ TEST(SharedDirtyData, PrecedesEachChangeOfEitherMountAndIsRecalledAfterIt) {
       SCOPED_TRACE(testing::Message() << kind << ", " << is_own);
       Bed bed;
       bed.set_dirsync();
-      const auto rival = Bed::open(bed.near, bed.file), handle = bed.open_for_caching(bed.file);
+      const auto rival = Bed::open(bed.near, bed.file);
+      // The writer of a file that is still contended would give its delegation back at the first pause.
+      bed.wait(5s);
+      const auto handle = bed.open_for_caching(bed.file);
       ASSERT_EQ(bed.time_of([&] { Bed::pwrite(bed.far, handle, "222"); }), 0s);
       change_in_ring(bed, is_own ? bed.far : bed.near, is_own ? handle : rival, kind);
       EXPECT_EQ(Bed::pread(bed.far, handle).rfind('2'), 0U);
