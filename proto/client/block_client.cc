@@ -176,7 +176,7 @@ awaitable<Result<Reply>> BlockClient::call_hedged(const wire::Peer& first, const
     const auto now = runtime.now();
     const auto waited = now - waiting.begun();
     // A second put loads all holders again, so the other one must have proved faster meanwhile.
-    if (is_put && times_of(second).succeeded_at() < waiting.begun()) continue;
+    if (is_put && times_of(second).succeeded_at() <= waiting.begun()) continue;
     // If the other holder's speed is unknown, this node's past stands in for it.
     const auto usual =
         times_of(second).expected(bytes, now).or_else([&] { return times_of(first).expected(bytes, now); });
