@@ -47,6 +47,7 @@ class BlockPeers {
   bool is_slow(const PlacementTable& table, NodeIndex node);
   bool is_relayed(const PlacementTable& table, NodeIndex node);
   bool is_moving(const PlacementTable& table, NodeIndex node);
+  Time uploaded_at() const { return health_.uploaded_at(); }
   /// Returns true if the node follows an arc that is led here, and has stopped answering its Raft messages.
   bool is_unheard(const PlacementTable& table, NodeIndex node) const;
   /// Returns true if the node has been silent for so long that a program should get an error instead of waiting.

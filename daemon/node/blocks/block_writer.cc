@@ -251,7 +251,7 @@ std::optional<BlockWriter::Chain> BlockWriter::choose_chain(const Put& put) {
 awaitable<bool> BlockWriter::wait_for_source(std::shared_ptr<Put> put, NodeIndex source) {
   auto turn_at = put->began;
   std::ptrdiff_t ahead = 0;
-  auto uploads = runtime_.counts().of(kSlowUploadWaits);
+  auto uploaded_at = peers_.uploaded_at();
   for (auto until = put->began + kStragglerWait;
        !put->result && put->states[source] == State::waiting && !is_lagging(*put, source) && runtime_.now() < until;) {
     co_await put->changed.wait_for(runtime_, kReplicaRetry);
@@ -261,7 +261,7 @@ awaitable<bool> BlockWriter::wait_for_source(std::shared_ptr<Put> put, NodeIndex
       return other && other->began <= put->began && !other->quorum_at;
     });
     if (std::exchange(ahead, left) > left) turn_at = runtime_.now();
-    if (const auto now = runtime_.counts().of(kSlowUploadWaits); std::exchange(uploads, now) != now)
+    if (std::exchange(uploaded_at, peers_.uploaded_at()) != peers_.uploaded_at())
       until = std::min(runtime_.now() + 2 * kStragglerWait, turn_at + kSourceWaitMax);
   }
   co_return put->states[source] == State::stored;

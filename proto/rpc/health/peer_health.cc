@@ -127,7 +127,10 @@ void PeerHealth::note_progress(const Endpoint& node, Time until, CallState direc
   auto& peer = at(node);
   peer.moving_until = std::max(peer.moving_until, until);
   if (peer.unanswered_since) peer.unanswered_since = runtime_.now();
-  if (direction == CallState::sending) uploading_until_ = std::max(uploading_until_, until);
+  if (direction == CallState::sending) {
+    uploading_until_ = std::max(uploading_until_, until);
+    uploaded_at_ = runtime_.now();
+  }
   if (direction != CallState::receiving && !peer.is_slow)
     congested_until_ = std::max({congested_until_, until, runtime_.now() + kCongestedFor});
 }

@@ -87,6 +87,8 @@ class PeerHealth {
   bool is_moving(const Endpoint& node) const;
   /// Returns true while requests of this process move over a slow link.
   bool is_uploading() const { return runtime_.now() < uploading_until_; }
+  /// Bytes of a slow call last left this process then.
+  Time uploaded_at() const { return uploaded_at_; }
   Duration queueing_delay() const { return queueing_delay_.get(runtime_.now()); }
   /// Returns true while the replies of several nodes are late. Retries and rebalancing slow down meanwhile.
   bool is_overloaded() const { return queueing_delay() > 0s; }
@@ -149,6 +151,7 @@ class PeerHealth {
   std::set<Endpoint> probed_;
   QueueingDelay queueing_delay_;
   std::map<std::string, Time> unheard_until_;
+  Time uploaded_at_ = Time::min();
   Time uploading_until_ = Time::min(), congested_until_ = Time::min(), dropped_large_at_ = Time::min();
 };
 
