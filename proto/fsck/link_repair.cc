@@ -16,8 +16,9 @@
 namespace chordfs::fsck {
 
 namespace {
-/// A repair fails if a program has changed the link since the scan, and one repair may call for another.
-constexpr int kRepairScansMax = 5;
+/// A repair fails if a program has changed the link since the scan, and one repair may call for another. The last
+/// scan only checks.
+constexpr int kRepairScansMax = 6;
 constexpr std::uint32_t kOwnerOnly = 0700;
 
 wire::NamePlace place_of(std::uint64_t dir, std::uint64_t hash) {
@@ -33,12 +34,22 @@ class LinkRepair {
 
   awaitable<Result<RepairedLinks>> run(Options options) {
     options.depth = Depth::metadata;
-    for (int scans = 0; scans < kRepairScansMax; ++scans) {
+    for (int scans = 1;; ++scans) {
       ArcQueries arcs(client_);
       Report report;
       CO_TRY_VOID(co_await scan_records(arcs, options, {}, report));
       if (!arcs.failed().empty()) co_return Error{Errc::unavailable, arcs.failed().begin()->second.context};
+      done_.unchecked = report.unchecked;
+      const auto is_loop = [](const Finding& finding) { return finding.kind == Finding::Kind::directory_loop; };
+      const auto broken =
+          report.broken_links.size() + static_cast<std::size_t>(std::ranges::count_if(report.findings, is_loop));
+      if (broken > 0 && scans == kRepairScansMax) {
+        if (done_.refusals.empty()) done_.refusals.assign(broken, Error{Errc::stale, "they keep changing"});
+        break;
+      }
       done_.refusals.clear();
+      if (broken == 0) break;
+      const auto before = repairs();
       // Two arcs may have reported the same link.
       std::map<std::uint64_t, std::map<std::pair<std::uint64_t, std::uint64_t>, BrokenLink>> by_inode;
       for (auto& link : report.broken_links) by_inode[link.ino][{link.dir, link.hash}] = link;
@@ -47,18 +58,17 @@ class LinkRepair {
         for (const auto& [place, link] : links) (link.name.empty() ? missing : entries).push_back(link);
         CO_TRY_VOID(co_await repair(std::move(entries), std::move(missing)));
       }
-      bool has_loops = false;
-      for (const auto& finding : report.findings) {
-        if (finding.kind != Finding::Kind::directory_loop || !by_inode.empty()) continue;
-        has_loops = true;
-        CO_TRY_VOID(count(co_await break_loop(arcs, finding.ino), done_.removed));
-      }
-      if (by_inode.empty() && !has_loops) break;
+      // A repaired link may have opened a loop.
+      if (repairs() != before) continue;
+      for (const auto& finding : report.findings)
+        if (is_loop(finding)) CO_TRY_VOID(count(co_await break_loop(arcs, finding.ino), done_.removed));
     }
     co_return done_;
   }
 
  private:
+  std::size_t repairs() const { return done_.adopted + done_.removed + done_.found; }
+
   /// One inode has these entries that it does not list, and lists these that are missing.
   awaitable<Result<void>> repair(std::vector<BrokenLink> entries, std::vector<BrokenLink> missing) {
     for (const auto& entry : entries) {
@@ -68,9 +78,13 @@ class LinkRepair {
         missing.pop_back();
       } else if (entry.is_linked && entry.type != wire::FILE_DIRECTORY) {
         CO_TRY_VOID(count(co_await adopt(entry, nullptr), done_.adopted));
-      } else if (!entry.is_linked && entry.type != wire::FILE_NONE && co_await adopt(entry, nullptr)) {
-        // The inode was in the trash. If a rename had replaced it, its successor may be lost.
-        ++done_.adopted;
+      } else if (!entry.is_linked && entry.type != wire::FILE_NONE) {
+        // The inode may be in the trash. If a rename had replaced it, its successor may be lost.
+        if (const auto revived = co_await adopt(entry, nullptr); revived.code() != Errc::not_found) {
+          CO_TRY_VOID(count(revived, done_.adopted));
+        } else {
+          CO_TRY_VOID(count(co_await remove(entry), done_.removed));
+        }
       } else {
         CO_TRY_VOID(count(co_await remove(entry), done_.removed));
       }
@@ -96,6 +110,7 @@ class LinkRepair {
   void add_move(wire::Transaction& transaction, const BrokenLink& from, wire::NamePlace to) {
     auto& moved = *step_in(transaction, client_.arc_of_ino(from.ino)).mutable_moved();
     moved.set_ino(from.ino);
+    moved.set_repairs(true);
     if (from.type == wire::FILE_DIRECTORY) moved.set_parent(to.dir());
     *moved.mutable_from() = place_of(from.dir, from.hash);
     *moved.mutable_to() = std::move(to);
@@ -155,6 +170,7 @@ class LinkRepair {
     } else {
       auto& link = *step_in(transaction, client_.arc_of_ino(entry.ino)).mutable_link();
       link.set_ino(entry.ino);
+      link.set_repairs(true);
       link.set_revives(!entry.is_linked);
       *link.mutable_place() = place_of(entry.dir, entry.hash);
     }

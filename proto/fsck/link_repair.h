@@ -18,7 +18,8 @@ struct RepairedLinks {
   std::size_t adopted = 0;  ///< These entries were unknown to their inodes.
   std::size_t found = 0;    ///< These links had no entry, and have one in `lost_and_found` now.
   std::string lost_and_found = {};
-  std::vector<Error> refusals = {};  ///< Each stands for a link that is still broken.
+  std::vector<Error> refusals = {};         ///< Each stands for a link that is still broken.
+  std::vector<std::string> unchecked = {};  ///< As in Report.
 };
 
 /// The client needs a session. It can be repeated, and programs may use the ring meanwhile.

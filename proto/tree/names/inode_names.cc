@@ -65,6 +65,11 @@ void move_name(State& state, wire::Inode& inode, const wire::NamePlace& from, co
   add_name(state, inode, to);
 }
 
+bool has_name(const Records& records, const wire::Attr& attr, const wire::NamePlace& place) {
+  return is_first(attr, place.dir(), place.hash()) ||
+         records.get(further_name_key(attr.ino(), place.dir(), place.hash()));
+}
+
 std::vector<wire::NamePlace> names_of(const Records& records, const wire::Attr& attr, std::size_t names_max) {
   std::vector<wire::NamePlace> names;
   const auto add = [&](std::uint64_t dir, std::uint64_t hash) {

@@ -18,6 +18,7 @@ void add_name(State& state, wire::Inode& inode, const wire::NamePlace& place);
 void remove_name(State& state, wire::Inode& inode, const wire::NamePlace& place);
 void move_name(State& state, wire::Inode& inode, const wire::NamePlace& from, const wire::NamePlace& to);
 
+bool has_name(const Records& records, const wire::Attr& attr, const wire::NamePlace& place);
 /// Returns up to `names_max` of them. They are complete if there are as many as the inode has links.
 std::vector<wire::NamePlace> names_of(const Records& records, const wire::Attr& attr, std::size_t names_max = SIZE_MAX);
 

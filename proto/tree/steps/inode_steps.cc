@@ -137,7 +137,11 @@ Outcome StepRunner::link_inode(const wire::LinkInode& step) {
   auto& inode = *state_.bare_inode(step.ino());
   auto* attr = inode.mutable_attr();
   if (attr->type() == wire::FILE_DIRECTORY) return refusal(Errc::not_permitted, "a directory cannot have hard links");
-  TRY_VOID(check_flags(step.ino(), kFlagsSticking));
+  if (!step.repairs() || !supports(state_.level(), feature::kLinkRepairs)) {
+    TRY_VOID(check_flags(step.ino(), kFlagsSticking));
+  } else if (has_name(state_.records(), *attr, step.place())) {
+    return refusal(Errc::stale, "the file has this name already");
+  }
   if (attr->nlink() >= kLinksMax) return refusal(Errc::too_many_links, "65000 names");
   if (is_first_name) inode.clear_linkable();
   if (is_first_name && Cuts::of(state_.records(), step.ino()).empty()) state_.erase_orphan(step.ino());
@@ -183,9 +187,13 @@ Outcome StepRunner::unlink_inode(const wire::UnlinkInode& step) {
 
 Outcome StepRunner::moved_inode(const wire::MovedInode& step) {
   TRY_VOID(check_named(step.ino()));
-  TRY_VOID(check_flags(step.ino(), kFlagsSticking));
   auto& inode = *state_.bare_inode(step.ino());
   auto* attr = inode.mutable_attr();
+  if (!step.repairs() || !supports(state_.level(), feature::kLinkRepairs)) {
+    TRY_VOID(check_flags(step.ino(), kFlagsSticking));
+  } else if (!has_name(state_.records(), *attr, step.from())) {
+    return refusal(Errc::stale, "the file no longer has this name");
+  }
   move_name(state_, inode, step.from(), step.to());
   if (attr->type() == wire::FILE_DIRECTORY && step.parent() != 0) attr->set_parent(step.parent());
   state_.changed(inode, state_.now());

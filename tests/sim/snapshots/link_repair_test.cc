@@ -3,6 +3,8 @@
 
 #include "fuse/fs/cache/partitions.h"
 #include "fuse/fs/entries/plan.h"
+#include "proto/base/at_once.h"
+#include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/steps.h"
 #include "tests/sim/snapshots/shell_bed.h"
 
@@ -72,6 +74,11 @@ class LinkRepair : public testing::Test {
   ShellBed bed_{{.arc_bits = 2, .keep_deleted = 1h}};
 };
 
+awaitable<Result<void>> repair_quietly(Client& client) {
+  CO_TRY(const auto done, co_await fsck::repair_links(client));
+  co_return done.refusals.empty() ? Result<void>() : done.refusals.front();
+}
+
 using testing::UnorderedElementsAre;
 using enum wire::Step::KindCase;
 
@@ -85,6 +92,25 @@ TEST_F(LinkRepair, FindsATreeThatHasLostItsName) {
   rename_partly({.from = place("a", "sub"), .to = place("b", "moved")}, found("a/sub", wire::FILE_DIRECTORY), {},
                 {kRemove, kMoved});
   EXPECT_THAT(repair(), UnorderedElementsAre("a/f", "lost/inner", "b/old"));
+}
+
+TEST_F(LinkRepair, PassesTheFlagsOfAnInode) {
+  const auto file = found("a/f"), tree = found("a/sub", wire::FILE_DIRECTORY);
+  rename_partly({.from = place("a", "f"), .to = place("b", "f")}, file, {}, {kInsert});
+  rename_partly({.from = place("a", "sub"), .to = place("b", "moved")}, tree, {}, {kRemove, kMoved});
+  for (const auto ino : {file.ino, tree.ino})
+    ShellBed::must(bed_.near, [&](FileSystem& files) { return files.set_attributes(ino, {.flags = kFlagImmutable}); });
+  EXPECT_THAT(repair(), UnorderedElementsAre("a/f", "b/f", "lost/inner", "b/old"));
+}
+
+TEST_F(LinkRepair, MayRunTwiceAtOnce) {
+  rename_partly({.from = place("a", "f"), .to = place("b", "f")}, found("a/f"), {}, {kInsert});
+  rename_partly({.from = place("b", "old"), .to = place("a", "new")}, found("b/old"), {}, {kRemove, kMoved});
+  Bed::run(bed_.near, [](FileSystem& files) {
+    return at_once(files.client().runtime(), 2, 2, [&files](std::size_t) { return repair_quietly(files.client()); });
+  });
+  const auto check = [](FileSystem& files) { return fsck::check_ring(ring_client_of(files)); };
+  for (const auto& finding : ShellBed::must(bed_.near, check).findings) ADD_FAILURE() << fsck::describe(finding);
 }
 
 TEST_F(LinkRepair, LeavesAFileBothNamesAndADirectoryOne) {
