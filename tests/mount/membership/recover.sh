@@ -38,6 +38,7 @@ works() { timeout 30 sh -c "echo x >'$(at m)/new'" 2>/dev/null; }
 wait_until "the mount that stayed can write again" 60 works
 same_tree "$work/tree" "$(at m)/tree"
 says recover "$(peer a)" "$(peer b)" || fail "there is something left to recover: $(cat "$work/out")"
+says recover --yes || fail "a recovery cannot be finished without naming nodes: $(cat "$work/out")"
 step "all of the tree is there, and can be changed"
 
 start_node d c

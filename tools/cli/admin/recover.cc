@@ -45,6 +45,7 @@ awaitable<Result<void>> repair_names(RingClient& client) {
                repaired->removed);
   if (repaired->found > 0)
     fmt::print("{} whose names were lost are in {}\n", count_text(repaired->found, "inode"), repaired->lost_and_found);
+  for (const auto& what : repaired->unchecked) fmt::print("not checked, so not repaired: {}\n", what);
   if (!repaired->refusals.empty())
     co_return Error{repaired->refusals.front().code,
                     fmt::format("{} could not be repaired, which chordfs verify lists ({})",
@@ -55,12 +56,16 @@ awaitable<Result<void>> repair_names(RingClient& client) {
 /// Arcs that have gone back to different moments disagree about names, and about the usage below directories.
 awaitable<Result<void>> reconcile(RingClient& client) {
   auto done = co_await repair_names(client);
-  if (done.code() != Errc::cancelled)
-    if (const auto counted = co_await recount_sums(client); done && counted.code() != Errc::not_supported)
+  if (done.code() != Errc::cancelled) {
+    const auto counted = co_await recount_sums(client);
+    if (counted.code() == Errc::not_supported)
+      fmt::print("quotas may count wrongly until you have run chordfs upgrade, and then chordfs recover --yes\n");
+    else if (done)
       done = counted;
+  }
   if (done) co_return done;
   co_return Error{done.code(),
-                  "all arcs serve again, but may disagree: " + done.error().context + ". Repeat this command"};
+                  "all arcs serve again, but may disagree: " + done.error().context + ". Run chordfs recover --yes"};
 }
 
 awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> typed, bool sure) {
@@ -75,8 +80,10 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
   if (recovery.steps.empty()) {
     fmt::print("no other arc needs recovery: each has a majority of its replicas\n");
     // An earlier run may have been interrupted.
-    if (sure && recovery.gone.empty() && (co_await recovery_epoch(client)).value_or(0) > 0)
-      CO_TRY_VOID(co_await reconcile(client));
+    if (sure && recovery.gone.empty()) {
+      CO_TRY(const auto epoch, co_await recovery_epoch(client));
+      if (epoch > 0) CO_TRY_VOID(co_await reconcile(client));
+    }
     co_return recovery.gone.empty() ? kDone : kFailed;
   }
   if (!sure) {
@@ -121,8 +128,9 @@ void add_recover(Program& program) {
                        [nodes, sure](const Shared& shared) {
                          return with_client(shared, [&](RingClient& client) { return recover(client, *nodes, *sure); });
                        });
-  sub.option("NODE", *nodes, "PORT, HOST:PORT, or the first digits of the ID of a node that will never come back")
-      .required()
+  sub.option("NODE", *nodes,
+             "PORT, HOST:PORT, or the first digits of the ID of a node that will never come back; none to finish an "
+             "interrupted recovery")
       .check(wrong_node);
   sub.flag("--yes", *sure, "Carry out the recovery; without this flag the command only shows what it would do");
 }
