@@ -56,4 +56,8 @@ CHORDFS_KEYS=$work/keys start_node second
 cp -n "$work"/keys/*.pem "$CHORDFS_KEYS/"
 fails_saying 'no node answered' chordfs rm -r /without-via
 step "the command remembers the nodes of its ring"
+
+CHORDFS_KEYS=$work/other_admin chordfs revoke "$node_key" --only --force --via "$(peer b)" >"$work/log/out"
+grep -q 'except the 2 that have it' "$work/log/out" || fail "revoke --force says: $(cat "$work/log/out")"
+step "--force revokes a key that the nodes share"
 finish

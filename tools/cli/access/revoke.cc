@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <iostream>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -22,7 +23,7 @@ namespace {
 
 struct RevokeAsked {
   std::string name;
-  bool is_token = false, only = false;
+  bool is_token = false, only = false, force = false;
 };
 
 /// A member is called HOST, or USER@HOST. A second key of that name gets a number behind it.
@@ -53,8 +54,9 @@ bool is_on(const wire::Member& member, std::string_view machine, const Members& 
          });
 }
 
-/// A node always accepts its own key, so revoking one that most nodes have would not end it.
-Result<void> check_not_shared(const wire::Member& member, const std::vector<wire::Status>& statuses) {
+/// Returns how many nodes share the member's key across machines, or as a majority; else 0. A node always accepts its
+/// own key, so these would go on accepting each other.
+std::size_t nodes_sharing(const wire::Member& member, const std::vector<wire::Status>& statuses) {
   std::set<std::string> hosts;
   std::size_t nodes = 0;
   for (const auto& status : statuses) {
@@ -62,11 +64,7 @@ Result<void> check_not_shared(const wire::Member& member, const std::vector<wire
     hosts.insert(status.host());
     ++nodes;
   }
-  if (hosts.size() <= 1 && 2 * nodes <= statuses.size()) return {};
-  return {Errc::not_permitted,
-          fmt::format("the key of {} is in use by {} of the ring, which would go on accepting it. Nothing was revoked: "
-                      "first let their machines join for keys of their own, and restart the nodes",
-                      printable(member.name()), count_text(nodes, "node"))};
+  return hosts.size() <= 1 && 2 * nodes <= statuses.size() ? 0 : nodes;
 }
 
 awaitable<Result<void>> withdraw(RingClient& client, wire::Invite invite) {
@@ -112,15 +110,24 @@ awaitable<Result<int>> revoke_keys(RingClient& client, RevokeAsked asked) {
                       printable(member.name()))};
   // A ring that cannot be walked must not keep a stolen key alive.
   const auto statuses = (co_await client.walk(false)).value_or(std::vector<wire::Status>());
-  for (const auto& member : all.members)
-    if (member.revoked() == 0 && std::ranges::count(chosen, member.name()) > 0)
-      CO_TRY_VOID(check_not_shared(member, statuses));
+  std::map<std::string, std::size_t> shared;
+  for (const auto& member : all.members) {
+    if (member.revoked() != 0 || std::ranges::count(chosen, member.name()) == 0) continue;
+    const auto nodes = shared[member.name()] = nodes_sharing(member, statuses);
+    if (nodes > 0 && !asked.force)
+      co_return Error{Errc::not_permitted,
+                      fmt::format("the key of {} is in use by {} of the ring, which would go on accepting it. Nothing "
+                                  "was revoked: first let their machines join for keys of their own, and restart the "
+                                  "nodes. To shut these nodes out instead, add --force",
+                                  printable(member.name()), count_text(nodes, "node"))};
+  }
 
   for (const auto& name : chosen) {
     wire::Operation operation;
     operation.mutable_keys()->set_revoke(name);
     CO_TRY_VOID(co_await change_members(client, std::move(operation)));
-    fmt::print("{} is revoked: within seconds all nodes refuse its key\n", printable(name));
+    fmt::print("{} is revoked: within seconds all nodes refuse its key{}\n", printable(name),
+               shared[name] > 0 ? fmt::format(", except the {} that have it. Stop them", shared[name]) : "");
   }
   for (const auto& name : spared)
     fmt::print("{} is still a member. If it is on the machine that you meant to revoke, run `chordfs revoke {}`\n",
@@ -156,6 +163,7 @@ void add_revoke(Program& program) {
   sub.flag("--token", asked->is_token,
            "Withdraw a token: NAME is the token, its ID in `chordfs keys`, or - to read it from standard input")
       .excludes(only);
+  sub.flag("--force", asked->force, "Revoke a key even if most nodes, or nodes of several machines, have it");
 }
 
 }  // namespace chordfs::cli
