@@ -33,6 +33,21 @@ std::string options_for(const wire::Amount& quota) {
   return "chordfs quota set with" + size + (quota.files() != 0 ? fmt::format(" --files {}", quota.files()) : "");
 }
 
+bool has_same_access(const wire::Attr& a, const wire::Attr& b) {
+  return a.mode() == b.mode() && a.uid() == b.uid() && a.gid() == b.gid() && a.acl() == b.acl();
+}
+
+/// Undoes restrict_to(), unless the directory has got the attributes of the snapshot since.
+awaitable<Result<void>> reopen(FileSystem& files, wire::Attr before, wire::Attr then, bool has_copied) {
+  CO_TRY(const auto now, co_await files.get_attributes(before.ino()));
+  if (now.mode() == before.mode() || (has_copied && has_same_access(now, then))) co_return Result<void>();
+  if (has_copied)
+    co_return Error{Errc::not_permitted,
+                    "it may hold restored files that other users must not read. Run the command again"};
+  CO_TRY_VOID(co_await files.set_attributes(before.ino(), {.mode = before.mode()}));
+  co_return Result<void>();
+}
+
 class RollBack {
  public:
   RollBack(FileSystem& files, Undo& undo, RollBackPlan plan, const RollBackTarget& target)
@@ -48,10 +63,16 @@ class RollBack {
     // What comes back must not be readable through a directory that was opened to more users since.
     for (const auto& dir : plan_.directories) {
       if (dir.today.ino() == 0 || (dir.today.flags() & kFlagsSticking) != 0) continue;
+      if (has_same_access(dir.today, dir.then) && !dir.today.acl()) continue;
       CO_TRY(const auto xattrs, co_await read_xattrs(files_, dir.then));
+      undo_.add(fmt::format("give {} its mode {:o} back", printable(dir.path), dir.today.mode()),
+                [today = dir.today, then = dir.then, has_copied = has_copied_](FileSystem& files) {
+                  return reopen(files, today, then, *has_copied);
+                });
       CO_TRY_VOID(co_await restrict_to(files_, dir.today, {dir.then, xattrs}));
     }
     for (const auto& dir : plan_.directories) CO_TRY_VOID(co_await remove_from(dir));
+    *has_copied_ = true;
     for (auto& dir : plan_.directories) {
       if (dir.today.ino() == 0) {
         const bool is_top = &dir == &plan_.directories.front();
@@ -272,6 +293,7 @@ class RollBack {
   RollBackPlan plan_;
   const RollBackTarget& target_;
   Unfinished unfinished_ = std::make_shared<std::set<fs::EntryPlace>>();
+  std::shared_ptr<bool> has_copied_ = std::make_shared<bool>(false);
   std::map<Ino, std::uint32_t> flags_;  ///< Of files, set once they have all their names: an immutable one gets none.
   RolledBack counts_;
 };

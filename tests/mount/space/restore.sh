@@ -93,6 +93,19 @@ fi
 for _ in once again; do chordfs snapshot restore home good; done
 is "what is there" "$(names home)" "alice alice/file db"
 
+step "an interrupted restore reopens the directories that it has closed, or names them"
+mkdir -m 700 closed
+touch closed/{1..300}
+chordfs snapshot closed good >/dev/null
+rm closed/*
+chmod 077 closed
+"$bin/chordfs" snapshot restore closed good >"$work/log/out" 2>&1 &
+while [ "$(stat -c %a closed)" = 77 ] && kill -0 $! 2>/dev/null; do :; done
+kill $! 2>/dev/null || true
+wait $! || true
+[ "$(stat -c %a closed)" != 0 ] || grep -q 'give .*closed its mode 77 back' "$work/log/out" ||
+  fail "restore says: $(cat "$work/log/out")"
+
 step "nobody covers .snapshots"
 mkdir -p home/other/good
 must_fail "a rename over .snapshots" mv -T home/other home/.snapshots
