@@ -1,6 +1,7 @@
 #include "tools/tree/class_walk.h"
 
 #include <algorithm>
+#include <map>
 #include <numeric>
 #include <ratio>
 #include <utility>
@@ -179,7 +180,7 @@ class ClassWalk {
     for (auto& runtime = files_.client().runtime(); done.code() == Errc::disk_full;) {
       CO_TRY_VOID(co_await keep_writable(entry.ino, wanted));
       // Where the classes share disks, the blocks that have just moved are about to leave space.
-      if (runtime.now() >= moved_at_ + kFreedWithin) break;
+      if (runtime.now() >= retry_until_.try_emplace(wanted, moved_at_ + kFreedWithin).first->second) break;
       co_await runtime.sleep(kRetryFullEvery);
       full_.reset(wanted);
       const auto again = co_await files_.get_attributes(entry.ino);
@@ -207,6 +208,7 @@ class ClassWalk {
         attr.ino(), {.before_copy = std::bind_front(&ClassWalk::before_copy, this), .moved = [&](std::uint64_t bytes) {
                        moved += bytes;
                        moved_at_ = files_.client().runtime().now();
+                       retry_until_.erase(wanted);
                        advance(bytes);
                      }});
   }
@@ -260,7 +262,8 @@ class ClassWalk {
   std::set<Ino> linked_;  ///< These files of the present directory have several names, and were visited.
   ClassSet full_;
   Time moved_at_ = Time::min();
-  bool is_refused_ = false;  ///< The key may not change classes.
+  std::map<ClassNumber, Time> retry_until_;  ///< Only a move into a full class gives it more time.
+  bool is_refused_ = false;                  ///< The key may not change classes.
   std::uint64_t reached_ = 0;
   Applied applied_;
 };
