@@ -31,6 +31,8 @@ must_fail "a recovery that nobody confirmed" chordfs recover "$(peer a)" "$(peer
 # Not at once: they might just be starting.
 advised() { says status || true; grep -q 'chordfs recover' "$work/out"; }
 wait_until "status says what can be done" 180 advised
+says disk ls
+grep -q "$(peer a) does not answer" "$work/out" || fail "disk ls is silent about a lost node: $(cat "$work/out")"
 says recover "$(peer a)" "$(peer b)" --yes || fail "chordfs recover: $(cat "$work/out")"
 step "$(cat "$work/out")"
 

@@ -9,6 +9,7 @@
 #include "proto/client/whole_ring.h"
 #include "proto/overview/health.h"
 #include "proto/overview/nodes.h"
+#include "proto/overview/recovery.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/frame/subcommand.h"
 #include "tools/cli/output/progress.h"
@@ -83,6 +84,10 @@ awaitable<Result<int>> list_disks(RingClient& client, std::optional<Endpoint> no
     print_json({{"disks", std::move(disks)}});
   else if (prints)
     print_disks(view.nodes, shows_tags);
+  if (!node && prints && !as_json)
+    for (const auto& absent : absent_nodes(statuses))
+      fmt::print(stderr, "Note: {} does not answer, so its disks are not listed.\n",
+                 printable(endpoint_of(absent).text()));
   co_return has_failure&& prints ? kFailed : kDone;
 }
 
