@@ -27,7 +27,7 @@ _chordfs_options() {  # The options of a subcommand.
     join) echo --help --via --plain --json --replace ;;
     setup) echo --help --via --plain --listen --advertise --port --data --replace --config ;;
     keys) echo --help --via --plain --json --log ;;
-    revoke) echo --help --via --plain --only --token ;;
+    revoke) echo --help --via --plain --force --only --token ;;
     volume-plugin) echo --help --via --plain --socket --notes ;;
     secure) echo --help --via --plain --close --force ;;
     ls) echo --help --via --plain --json --long -l ;;
