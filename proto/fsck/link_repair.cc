@@ -83,10 +83,10 @@ class LinkRepair {
         if (const auto revived = co_await adopt(entry, nullptr); revived.code() != Errc::not_found) {
           CO_TRY_VOID(count(revived, done_.adopted));
         } else {
-          CO_TRY_VOID(count(co_await remove(entry), done_.removed));
+          CO_TRY_VOID(count(co_await remove_entry(client_, entry.dir, entry.name, entry.ino), done_.removed));
         }
       } else {
-        CO_TRY_VOID(count(co_await remove(entry), done_.removed));
+        CO_TRY_VOID(count(co_await remove_entry(client_, entry.dir, entry.name, entry.ino), done_.removed));
       }
     }
     for (const auto& link : missing) CO_TRY_VOID(count(co_await move_to_lost_and_found(link), done_.found));
@@ -126,16 +126,6 @@ class LinkRepair {
     co_return Result<void>();
   }
 
-  awaitable<Result<void>> remove(BrokenLink entry) {
-    CO_TRY(const auto arc, co_await arc_of_entry(client_, entry.dir, entry.name));
-    wire::Transaction transaction;
-    auto& step = *step_in(transaction, arc).mutable_remove();
-    step.set_dir(entry.dir);
-    step.set_name(entry.name);
-    step.set_expected(entry.ino);
-    co_return co_await commit(std::move(transaction));
-  }
-
   /// No path leads into a loop. Without its entry, the next scan moves the directory to lost+found.
   awaitable<Result<void>> break_loop(ArcQueries& arcs, std::uint64_t ino) {
     wire::Query query;
@@ -154,7 +144,7 @@ class LinkRepair {
     }
     if (!page || page->ends_size() != 1 || page->ends(0).name().empty())
       co_return Error{Errc::stale, "a directory in a loop has changed"};
-    co_return co_await remove({.dir = link.dir(), .ino = ino, .name = page->ends(0).name()});
+    co_return co_await remove_entry(client_, link.dir(), page->ends(0).name(), ino);
   }
 
   /// The inode gets the entry as a further name, or in place of one that is missing.
@@ -216,6 +206,17 @@ class LinkRepair {
   RepairedLinks done_;
 };
 }  // namespace
+
+awaitable<Result<void>> remove_entry(Client& client, std::uint64_t dir, std::string name, std::uint64_t ino) {
+  CO_TRY(const auto arc, co_await arc_of_entry(client, dir, name));
+  wire::Transaction transaction;
+  auto& step = *step_in(transaction, arc).mutable_remove();
+  step.set_dir(dir);
+  step.set_name(std::move(name));
+  step.set_expected(ino);
+  CO_TRY_VOID(accepted(co_await client.transact(std::move(transaction))));
+  co_return Result<void>();
+}
 
 awaitable<Result<RepairedLinks>> repair_links(Client& client, Options options) {
   LinkRepair repair(client);

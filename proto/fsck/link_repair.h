@@ -6,6 +6,7 @@
 // Limits: memory grows with the number of directories and of broken links.
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,9 @@ struct RepairedLinks {
   std::vector<Error> refusals = {};         ///< Each stands for a link that is still broken.
   std::vector<std::string> unchecked = {};  ///< As in Report.
 };
+
+/// Removes the entry if it names this inode, and leaves the inode as it is.
+awaitable<Result<void>> remove_entry(Client& client, std::uint64_t dir, std::string name, std::uint64_t ino);
 
 /// The client needs a session. It can be repeated, and programs may use the ring meanwhile.
 awaitable<Result<RepairedLinks>> repair_links(Client& client, Options options = {});

@@ -4,4 +4,4 @@ chordfs_library(chordfs_mirror_sync
 
 chordfs_library(chordfs_mirror
   SOURCES broken_names.cc drain.cc history.cc keys.cc pairing.cc record.cc roles.cc site.cc states.cc verify.cc worker.cc
-  DEPENDS chordfs_mirror_sync)
+  DEPENDS chordfs_fsck chordfs_mirror_sync)

@@ -6,6 +6,7 @@
 #include "fuse/fs/core/transactions.h"
 #include "proto/base/at_once.h"
 #include "proto/client/whole_ring.h"
+#include "proto/fsck/link_repair.h"
 #include "proto/snapshots/tree_view.h"
 
 namespace chordfs::mirror {
@@ -46,16 +47,7 @@ awaitable<Result<void>> remove_broken_names(Client& client, const std::vector<Br
     unlock.mutable_set_attr()->set_ino(name.dir);
     unlock.mutable_set_attr()->set_flags(0);
     CO_TRY_VOID(accepted(co_await client.transact(fs::transaction_of(client, name.dir, std::move(unlock)))));
-
-    wire::Transaction transaction;
-    auto& part = *transaction.add_parts();
-    CO_TRY(const auto arc, co_await arc_of_entry(client, name.dir, name.name));
-    part.set_arc(arc);
-    auto& remove = *part.add_steps()->mutable_remove();
-    remove.set_dir(name.dir);
-    remove.set_name(name.name);
-    remove.set_expected(name.ino);
-    CO_TRY_VOID(accepted(co_await client.transact(std::move(transaction))));
+    CO_TRY_VOID(co_await fsck::remove_entry(client, name.dir, name.name, name.ino));
   }
   co_return Result<void>();
 }
