@@ -190,16 +190,6 @@ awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client
   co_return answers;
 }
 
-awaitable<Result<ArcNumber>> arc_of_entry(Client& client, std::uint64_t dir, std::string name) {
-  wire::Query query;
-  query.mutable_read_partitions()->set_dir(dir);
-  auto arc = client.arc_of_ino(dir);
-  CO_TRY(const auto listed, co_await client.query(arc, std::move(query)));
-  for (const auto from : listed.partitions())
-    if (from <= name_hash(name)) arc = arc_of_partition(client.arcs(), dir, from);
-  co_return arc;
-}
-
 // ---- Sums ----
 
 awaitable<Result<void>> recount_sums(RingClient& client) {

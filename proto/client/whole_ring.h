@@ -56,8 +56,6 @@ awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_arcs(Client& client, w
 awaitable<Result<std::vector<wire::QueryAnswer>>> ask_all_leaders(Client& client, wire::Query query, Feature needed);
 /// Has all arcs tell each other their recursive usage afresh. Until it has succeeded, quotas may count too little.
 awaitable<Result<void>> recount_sums(RingClient& client);
-/// Returns the arc that has, or would have, this entry.
-awaitable<Result<ArcNumber>> arc_of_entry(Client& client, std::uint64_t dir, std::string name);
 
 /// When this returns, the sums of all directories contain what arcs had acknowledged when it was called.
 awaitable<Result<void>> settle_sums(Client& client);

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "proto/base/reached.h"
-#include "proto/client/whole_ring.h"
 #include "proto/fsck/record_scan.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/posix/names.h"
@@ -21,11 +20,15 @@ namespace {
 constexpr int kRepairScansMax = 6;
 constexpr std::uint32_t kOwnerOnly = 0700;
 
-wire::NamePlace place_of(std::uint64_t dir, std::uint64_t hash) {
-  wire::NamePlace place;
-  place.set_dir(dir);
-  place.set_hash(hash);
-  return place;
+/// Returns the arc that has, or would have, this entry.
+awaitable<Result<ArcNumber>> arc_of_entry(Client& client, std::uint64_t dir, std::string name) {
+  wire::Query query;
+  query.mutable_read_partitions()->set_dir(dir);
+  auto arc = client.arc_of_ino(dir);
+  CO_TRY(const auto listed, co_await client.query(arc, std::move(query)));
+  for (const auto from : listed.partitions())
+    if (from <= name_hash(name)) arc = arc_of_partition(client.arcs(), dir, from);
+  co_return arc;
 }
 
 class LinkRepair {
@@ -112,7 +115,7 @@ class LinkRepair {
     moved.set_ino(from.ino);
     moved.set_repairs(true);
     if (from.type == wire::FILE_DIRECTORY) moved.set_parent(to.dir());
-    *moved.mutable_from() = place_of(from.dir, from.hash);
+    *moved.mutable_from() = name_place(from.dir, from.hash);
     *moved.mutable_to() = std::move(to);
   }
 
@@ -156,13 +159,13 @@ class LinkRepair {
     hold.set_name(entry.name);
     hold.set_expected(entry.ino);
     if (instead_of != nullptr) {
-      add_move(transaction, *instead_of, place_of(entry.dir, entry.hash));
+      add_move(transaction, *instead_of, name_place(entry.dir, entry.hash));
     } else {
       auto& link = *step_in(transaction, client_.arc_of_ino(entry.ino)).mutable_link();
       link.set_ino(entry.ino);
       link.set_repairs(true);
       link.set_revives(!entry.is_linked);
-      *link.mutable_place() = place_of(entry.dir, entry.hash);
+      *link.mutable_place() = name_place(entry.dir, entry.hash);
     }
     co_return co_await commit(std::move(transaction));
   }
@@ -176,7 +179,7 @@ class LinkRepair {
     entry.name = fmt::format("{}-{:08x}", link.ino, static_cast<std::uint32_t>(link.dir ^ link.hash));
     wire::Transaction transaction;
     CO_TRY_VOID(co_await add_insert(transaction, entry));
-    add_move(transaction, link, place_of(entry.dir, name_hash(entry.name)));
+    add_move(transaction, link, name_place(entry.dir, name_hash(entry.name)));
     co_return co_await commit(std::move(transaction));
   }
 
@@ -188,7 +191,7 @@ class LinkRepair {
     wire::Transaction transaction;
     CO_TRY_VOID(co_await add_insert(transaction, entry));
     auto& create = *step_in(transaction, 0).mutable_create();
-    *create.mutable_place() = place_of(kRootIno, name_hash(entry.name));
+    *create.mutable_place() = name_place(kRootIno, name_hash(entry.name));
     auto& attr = *create.mutable_inode()->mutable_attr();
     attr.set_ino(entry.ino);
     attr.set_type(wire::FILE_DIRECTORY);

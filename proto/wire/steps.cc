@@ -100,6 +100,13 @@ wire::Step& step_in(wire::Transaction& transaction, ArcNumber arc) {
   return *part.add_steps();
 }
 
+wire::NamePlace name_place(std::uint64_t dir, std::uint64_t hash) {
+  wire::NamePlace place;
+  place.set_dir(dir);
+  place.set_hash(hash);
+  return place;
+}
+
 wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t written_as) {
   wire::Step step;
   auto& end = *step.mutable_end_writing();

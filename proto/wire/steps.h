@@ -25,6 +25,7 @@ bool is_alone(const wire::Transaction& transaction);
 std::map<std::uint64_t, std::uint64_t> directory_moves(const wire::Transaction& transaction);
 /// Adds a step to this arc's part, which is added if the transaction has none. The first part's arc coordinates.
 wire::Step& step_in(wire::Transaction& transaction, ArcNumber arc);
+wire::NamePlace name_place(std::uint64_t dir, std::uint64_t hash);
 /// The session is the inode's writer, as of that registration, no longer.
 wire::Step end_of_writing(std::uint64_t ino, std::uint64_t writer, std::uint64_t written_as);
 /// Adds these bytes to the commit itself, in as few loose extents as possible.

@@ -8,16 +8,6 @@
 
 namespace chordfs::fs {
 
-namespace {
-wire::NamePlace name_place(const EntryPlace& place) {
-  wire::NamePlace name;
-  name.set_dir(place.dir);
-  name.set_hash(name_hash(place.name));
-  return name;
-}
-
-}  // namespace
-
 wire::Step& Plan::step(ArcNumber arc) {
   return step_in(transaction_, arc);
 }
@@ -48,21 +38,21 @@ void Plan::create(const EntryPlace& place, wire::Inode inode, bool goes_on) {
   auto ino = inode.attr().ino();
   auto& create = *step_at(ino).mutable_create();
   create.set_goes_on(goes_on);
-  *create.mutable_place() = name_place(place);
+  *create.mutable_place() = name_place(place.dir, name_hash(place.name));
   *create.mutable_inode() = std::move(inode);
 }
 
 void Plan::link(const EntryPlace& place, Ino ino) {
   auto& link = *step_at(ino).mutable_link();
   link.set_ino(ino);
-  *link.mutable_place() = name_place(place);
+  *link.mutable_place() = name_place(place.dir, name_hash(place.name));
 }
 
 void Plan::revive(const EntryPlace& place, const Removed& removed) {
   auto& link = *step_at(removed.what.ino()).mutable_link();
   link.set_ino(removed.what.ino());
   link.set_revives(true);
-  *link.mutable_place() = name_place(place);
+  *link.mutable_place() = name_place(place.dir, name_hash(place.name));
   auto& forget = *step(removed.arc).mutable_forget_removal();
   forget.set_dir(removed.dir);
   forget.set_name(removed.what.name());
@@ -82,15 +72,15 @@ void Plan::unlink(const EntryPlace& place, Ino ino, wire::UnlinkInode::Kind kind
   unlink.set_ino(ino);
   unlink.set_kind(kind);
   unlink.set_kept(true);
-  *unlink.mutable_place() = name_place(place);
+  *unlink.mutable_place() = name_place(place.dir, name_hash(place.name));
 }
 
 void Plan::moved(Found what, const EntryPlace& from, const EntryPlace& to) {
   auto& moved = *step_at(what.ino).mutable_moved();
   moved.set_ino(what.ino);
   if (what.is_directory()) moved.set_parent(to.dir);
-  *moved.mutable_from() = name_place(from);
-  *moved.mutable_to() = name_place(to);
+  *moved.mutable_from() = name_place(from.dir, name_hash(from.name));
+  *moved.mutable_to() = name_place(to.dir, name_hash(to.name));
 }
 
 void Plan::move_directory(Ino ino, Ino new_parent) {
