@@ -372,8 +372,8 @@ void Node::make_roster() {
                          .space = [this] { return block_service_->describe_space(); },
                          .changed = [this] { roster_changed(); }});
   roster_keeper_ = std::make_unique<RosterKeeper>(
-      runtime_, clock_, *arcs_, *settings_, [this] { return ring_->replicas(); }, config_.evict_after,
-      [this](const wire::Roster& roster) { roster_->take(roster); });
+      runtime_, clock_, *arcs_, routing_.health(), *settings_, [this] { return ring_->replicas(); },
+      config_.evict_after, [this](const wire::Roster& roster) { roster_->take(roster); });
   self_check_ = std::make_unique<SelfCheck>(
       *client_, routing_, *roster_, config_.self, [this] { return blocks_->disks().first().sync_time(); },
       [this](bool is_slow) { arcs_->set_slow(is_slow); });

@@ -17,7 +17,7 @@
 namespace chordfs {
 
 namespace {
-constexpr Duration kRosterStep = 250ms, kReweighAfter = 5s;
+constexpr Duration kRosterStep = 250ms, kReweighAfter = 5s, kCheckReachableEvery = 30s;
 /// The node has missed two heartbeats.
 constexpr Duration kSpaceOutdatedAfter = 7s;
 /// By then every arc has removed the node from its table.
@@ -35,12 +35,13 @@ bool is_present(const wire::Roster::Node& node) {
 }
 }  // namespace
 
-RosterKeeper::RosterKeeper(Runtime& runtime, RingClock& clock, Arcs& arcs, const SettingsWatch& settings,
-                           std::function<int()> replicas, Duration evict_after,
+RosterKeeper::RosterKeeper(Runtime& runtime, RingClock& clock, Arcs& arcs, PeerHealth& health,
+                           const SettingsWatch& settings, std::function<int()> replicas, Duration evict_after,
                            std::function<void(const wire::Roster&)> changed)
     : runtime_(runtime),
       clock_(clock),
       arcs_(arcs),
+      health_(health),
       settings_(settings),
       replicas_(std::move(replicas)),
       evict_after_(evict_after),
@@ -62,7 +63,9 @@ awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
            .silence = {},
            .period = wire::from_milliseconds(beat.period()),
            .nearly_full = ClassSet(beat.nearly_full_classes()).set(kDefaultClass, beat.is_nearly_full()),
-           .has_returned = heard.has_returned || heard.silence >= std::max(kAwayAfter, 3 * heard.period)};
+           .has_returned = heard.has_returned || heard.silence >= std::max(kAwayAfter, 3 * heard.period),
+           .unreachable = heard.unreachable,
+           .unchecked = heard.unchecked};
   if (beat.space().total() > 0) heard.space = beat.space();
   const auto replaces_sender = [&](const auto& node) { return node.replaces() == sender; };
   if (roster_ && std::ranges::any_of(roster_->nodes(), replaces_sender)) not_replaced_.insert(sender);
@@ -154,9 +157,29 @@ awaitable<void> RosterKeeper::run() {
   for (auto counted_at = runtime_.now();; co_await wake_.wait_for(runtime_, kRosterStep)) {
     const auto passed = std::min(runtime_.now() - std::exchange(counted_at, runtime_.now()), 2 * kRosterStep);
     for (auto& [node, heard] : heard_) heard.silence += passed;
+    check_reachability(passed);
     const auto turn = co_await one_change_.acquire();
     if (!co_await step()) roster_.reset();
   }
+}
+
+/// A firewall may let a node's own connections out, and none in. Its replicas are then of no use to anybody.
+void RosterKeeper::check_reachability(Duration passed) {
+  for (auto& [node, heard] : heard_) {
+    if (heard.silence >= std::max(kAwayAfter, 3 * heard.period)) {
+      heard.unreachable = {};
+    } else if (heard.report) {
+      heard.unreachable = health_.silent_for(heard.report->peer()) ? heard.unreachable + passed : Duration();
+      // In a large ring this node has no other reason to call it.
+      if ((heard.unchecked += passed) < kCheckReachableEvery) continue;
+      heard.unchecked = {};
+      health_.check(endpoint_of(heard.report->peer()));
+    }
+  }
+}
+
+bool RosterKeeper::is_unreachable(const Heard& heard) const {
+  return heard.unreachable >= std::max(kAwayAfter, evict_after_);
 }
 
 awaitable<Result<wire::Roster>> RosterKeeper::read() {
@@ -219,7 +242,7 @@ const wire::Roster::Node* RosterKeeper::report_of(const wire::Roster::Node& node
   const auto heard = heard_.find(node.peer().node());
   if (heard == heard_.end()) return nullptr;
   const auto& report = heard->second.report;
-  return report ? &*report : nullptr;
+  return report && !is_unreachable(heard->second) ? &*report : nullptr;
 }
 
 wire::Roster RosterKeeper::next_roster() const {
@@ -255,10 +278,12 @@ void RosterKeeper::set_state(wire::Roster::Node& node, wire::Roster::State state
 
 std::set<std::string> RosterKeeper::find_evicted(const wire::Roster& roster) const {
   std::map<std::string, Duration> silences;
-  for (const auto& node : roster.nodes())
-    if (const auto& heard = heard_.at(node.peer().node());
-        is_present(node) && heard.silence >= std::max(3 * heard.period, std::min(kAwayAfter, evict_after_)))
-      silences.emplace(node.peer().node(), heard.silence);
+  for (const auto& node : roster.nodes()) {
+    if (!is_present(node)) continue;
+    const auto& heard = heard_.at(node.peer().node());
+    if (is_unreachable(heard) || heard.silence >= std::max(3 * heard.period, std::min(kAwayAfter, evict_after_)))
+      silences.emplace(node.peer().node(), std::max(heard.silence, heard.unreachable));
+  }
   if (silences.empty()) return {};
   auto evicted = nodes_to_evict(ClusterMap::of(roster, clock_.earliest()), silences, evict_after_);
   // There is no reason to wait for a node whose disks another one has.

@@ -1,6 +1,7 @@
 #pragma once
 // The RosterKeeper maintains the roster while this node leads arc 0. It enters nodes from their heartbeats, and marks
-// those as out that have been silent for too long (eviction.h). Heartbeats that change nothing cost no log entry.
+// those as out that have been silent or unreachable for too long (eviction.h). Heartbeats that change nothing cost no
+// log entry.
 //
 // Owner: Node. Thread: the Runtime's. Call stop() before destruction. Errors stay inside.
 // Limits: kRosterNodesMax.
@@ -13,6 +14,7 @@
 #include "daemon/arc/arcs.h"
 #include "daemon/node/shared/ring_clock.h"
 #include "daemon/node/shared/settings_watch.h"
+#include "proto/rpc/health/peer_health.h"
 #include "proto/wire/storage_class.h"
 
 namespace chordfs {
@@ -29,7 +31,7 @@ class RosterKeeper {
  public:
   /// `replicas` returns how many replicas the ring is to have, once the settings are known for sure. `changed` gets
   /// each new roster.
-  RosterKeeper(Runtime& runtime, RingClock& clock, Arcs& arcs, const SettingsWatch& settings,
+  RosterKeeper(Runtime& runtime, RingClock& clock, Arcs& arcs, PeerHealth& health, const SettingsWatch& settings,
                std::function<int()> replicas, Duration evict_after, std::function<void(const wire::Roster&)> changed);
   void start() { tasks_.spawn("keep the roster", run()); }
   awaitable<void> stop();
@@ -54,6 +56,8 @@ class RosterKeeper {
     ClassSet nearly_full = {};
     bool has_returned = false;  ///< It was away, and the roster does not say so yet.
     std::optional<wire::NodeSpace> space = {};
+    Duration unreachable = {};  ///< For so long heartbeats have come, while no path led to the node.
+    Duration unchecked = {};    ///< The time since the node was last pinged.
   };
 
   awaitable<void> run();
@@ -62,6 +66,8 @@ class RosterKeeper {
   wire::Roster next_roster() const;
   std::set<std::string> find_evicted(const wire::Roster& roster) const;
   void update(wire::Roster::Node& node, bool is_evicted) const;
+  void check_reachability(Duration passed);
+  bool is_unreachable(const Heard& heard) const;
   void look_at_space();
   void set_state(wire::Roster::Node& node, wire::Roster::State state) const;
   void add_new_nodes(wire::Roster& roster) const;
@@ -72,6 +78,7 @@ class RosterKeeper {
   Runtime& runtime_;
   RingClock& clock_;
   Arcs& arcs_;
+  PeerHealth& health_;
   const SettingsWatch& settings_;
   const std::function<int()> replicas_;
   const Duration evict_after_;

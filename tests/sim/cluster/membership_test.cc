@@ -353,7 +353,9 @@ TEST(Maintenance, LastsAtMostSevenDaysAndExpiresWithoutArc0) {
 /// The test sends the heartbeats of a node that has stopped.
 class Heartbeats : public testing::Test, public Cluster {
  protected:
-  Heartbeats() : Cluster(5, {.arc_bits = 0, .evict_after = 1h}) { ring.host(node_).crash(); }
+  explicit Heartbeats(Duration evict_after = 1h) : Cluster(5, {.arc_bits = 0, .evict_after = evict_after}) {
+    ring.host(node_).crash();
+  }
 
   void send_for(Duration time, Duration period = 0s) {
     wire::Request request;
@@ -398,6 +400,24 @@ TEST_F(Heartbeats, AFencedNodeStaysOutAndListedWhileAForgottenOneMayReturn) {
     wait(2s);
     EXPECT_EQ(roster().nodes_size(), nodes);
   }
+}
+
+class UnreachableNode : public Heartbeats {
+ protected:
+  UnreachableNode() : Heartbeats(20s) {}
+};
+
+TEST_F(UnreachableNode, IsEvictedInSpiteOfItsHeartbeatsUntilItAnswers) {
+  send_for(15s);
+  EXPECT_EQ(listed(node_).state(), wire::Roster::IN);
+  send_for(45s);
+  EXPECT_EQ(listed(node_).state(), wire::Roster::OUT);
+  const auto evicted = roster().number();
+  send_for(60s);
+  EXPECT_EQ(roster().number(), evicted);
+  ring.restart(node_);
+  wait(8s);
+  EXPECT_EQ(listed(node_).state(), wire::Roster::IN);
 }
 
 TEST_F(Heartbeats, SmallChangesOfWeightMoveNoBlocks) {
