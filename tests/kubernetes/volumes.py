@@ -107,6 +107,17 @@ def a_deleted_volume_refuses_writes():
     unpublish()
 
 
+def a_removed_snapshot_is_abnormal():
+    (TOP / "maps").mkdir()
+    (TOP / "maps/file").write_text("mapped")
+    chordfs("snapshot", "/maps", "first")
+    assert (publish("/maps/.snapshots/first") / "file").read_text() == "mapped"
+    assert not condition().abnormal
+    chordfs("snapshot", "rm", "/maps", "first")
+    wait_until("the volume is abnormal", lambda: condition().abnormal)
+    unpublish()
+
+
 def a_full_volume_is_copied_at_its_size():
     def usage(name):
         return json.loads(chordfs("quota", "ls", f"/k8s/{name}", "--json"))["quotas"][0]
@@ -129,6 +140,16 @@ def a_full_volume_is_copied_at_its_size():
     assert (usage("cloned")["bytes_max"], usage("cloned")["files_max"]) == (MIB // 2, 5)
     for copy in ("restored", "cloned"):
         subprocess.run(["diff", "-r", VOLUMES / "full", VOLUMES / copy], check=True)
+
+
+def a_snapshot_with_links_from_outside_fits_its_size():
+    volume = create("linked", 0).volume_id
+    create("first-name", 0)
+    (VOLUMES / "first-name/file").write_bytes(b"x" * 3 * MIB)
+    os.link(VOLUMES / "first-name/file", VOLUMES / "linked/file")
+    taken = snapshot("linked", volume)
+    create("linked-copy", taken.size_bytes, volume_content_source={"snapshot": {"snapshot_id": taken.snapshot_id}})
+    subprocess.run(["diff", "-r", VOLUMES / "linked", VOLUMES / "linked-copy"], check=True)
 
 
 def a_snapshot_keeps_its_size():
@@ -265,6 +286,7 @@ def ids_follow_promoted_mirrors_only():
 
 
 STEPS = (a_deleted_volume_refuses_writes, a_full_volume_is_copied_at_its_size, a_snapshot_keeps_its_size,
+         a_snapshot_with_links_from_outside_fits_its_size, a_removed_snapshot_is_abnormal,
          any_writing_access_mode_counts, selinux_options_are_accepted, manifests_bind_the_volumes_again,
          ids_follow_promoted_mirrors_only)
 mounter = Role("mounter", "--state", HOST / "state")

@@ -47,9 +47,8 @@ awaitable<Result<v1::Snapshot>> describe(VolumeDirectory& directory, Located loc
   *described.mutable_creation_time() = google::protobuf::util::TimeUtil::NanosecondsToTimestamp(snapshot.at());
   described.set_ready_to_use(snapshot.cut() != 0);
   if (!described.ready_to_use()) co_return described;
-  CO_TRY(const auto quota, co_await quota_in(directory.client(), snapshot));
-  // Without a quota or a record the size is unknown, which is 0.
-  described.set_size_bytes(quota.bytes() != 0 ? quota.bytes() : own.size_bytes());
+  CO_TRY(const auto size, co_await restore_size(directory, snapshot));
+  described.set_size_bytes(size);
   co_return described;
 }
 
@@ -117,6 +116,13 @@ awaitable<Result<wire::Snapshot>> locate_snapshot(VolumeDirectory& directory, Sn
   if (!found)
     co_return Error{Errc::not_found, fmt::format("the ring has no snapshot {}: see chordfs snapshot ls", id.path())};
   co_return *std::move(found);
+}
+
+awaitable<Result<std::int64_t>> restore_size(VolumeDirectory& directory, wire::Snapshot snapshot) {
+  CO_TRY(const auto quota, co_await quota_in(directory.client(), snapshot));
+  if (quota.bytes() != 0) co_return quota.bytes();
+  CO_TRY(const auto record, co_await directory.read_record(kSnapshotRecords, snapshot.name()));
+  co_return record && record->source_ino() == snapshot.dir() ? record->size_bytes() : 0;
 }
 
 awaitable<Result<wire::Amount>> quota_in(Client& client, wire::Snapshot snapshot) {

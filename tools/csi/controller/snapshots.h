@@ -19,6 +19,8 @@ awaitable<Result<v1::ListSnapshotsResponse>> list_snapshot_page(VolumeDirectory&
 awaitable<Result<wire::Snapshot>> locate_snapshot(VolumeDirectory& directory, SnapshotId id);
 /// Returns the quota that the snapshot's volume had. Errors: not_found.
 awaitable<Result<wire::Amount>> quota_in(Client& client, wire::Snapshot snapshot);
+/// Returns the size of a claim into which the snapshot can be restored, or 0 if that is unknown.
+awaitable<Result<std::int64_t>> restore_size(VolumeDirectory& directory, wire::Snapshot snapshot);
 /// Takes the snapshot unless it exists. Errors: too_big at the ring's limit.
 awaitable<Result<wire::Snapshot>> ensure_snapshot(VolumeDirectory& directory, Ino dir, std::string name);
 /// Succeeds if there is no such snapshot.

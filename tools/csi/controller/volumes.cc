@@ -256,9 +256,11 @@ class VolumeCreation {
     const auto quota = wire::amount_of(size_, files);
     auto while_copying = quota;
     if (source) {
-      // A volume can be above its quota, and its copy must still be possible at the same size.
+      // A copy must be possible at the size that was announced. Its source can be above its quota, or have hard links
+      // that count in another directory.
+      CO_TRY(const auto announced, co_await restore_size(directory_, *source));
       CO_TRY(const auto had, co_await quota_in(directory_.client(), *source));
-      if (had.bytes() != 0 && size_ >= had.bytes()) while_copying.clear_bytes();
+      if (announced != 0 && size_ >= announced) while_copying.clear_bytes();
       if (had.files() != 0 && files >= had.files()) while_copying.clear_files();
     }
     CO_TRY_VOID(co_await cli::enforce_quota(directory_.client(), ino, while_copying));
