@@ -412,11 +412,20 @@ awaitable<Result<void>> Administrator::reconcile() {
     if (client.last_session() == 0) CO_TRY_VOID(co_await client.open_session("recover"));
     CO_TRY(const auto repaired, co_await fsck::repair_links(client));
     if (has(feature::kUsageRecount)) CO_TRY_VOID(co_await recount_sums(client));
-    // An immutable file or directory refuses its repair.
-    if (std::ranges::count(repaired.refusals, Errc::not_permitted, &Error::code) > 0) co_return Result<void>();
+    const bool was_refused = std::ranges::count(repaired.refusals, Errc::not_permitted, &Error::code) > 0;
+    // Older arcs refuse to repair an immutable inode.
+    if (was_refused && !has(feature::kLinkRepairs)) co_return Result<void>();
     CO_TRY(const auto report, co_await fsck::check_ring(client, {.depth = fsck::Depth::metadata}));
-    for (const auto& link : report.broken_links)
+    for (const auto& link : report.broken_links) {
+      if (was_refused && !link.name.empty()) {
+        // An immutable or append-only directory keeps its entries.
+        wire::Query query;
+        query.mutable_get_inode()->set_ino(link.dir);
+        CO_TRY(const auto parent, co_await client.query(client.arc_of_ino(link.dir), std::move(query)));
+        if ((parent.inode().attr().flags() & kFlagsSticking) != 0) continue;
+      }
       ring_.violation(fmt::format("W10: after recover, directory {:x} and inode {:x} disagree", link.dir, link.ino));
+    }
     co_return Result<void>();
   });
 }

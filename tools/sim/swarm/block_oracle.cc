@@ -38,10 +38,11 @@ int margin_of(const Copies& copies) {
 }
 
 /// `chordfs leave --force` does not wait for a node to take the leaver's vote.
-bool is_leave_forced(RingWorld& ring) {
-  for (RingWorld::Index i = 0; i < ring.node_count(); ++i)
-    if (!ring.gone(i) && ring.disk(i).visible()->get(keys::node("leave")).value_or("").contains("forced")) return true;
-  return false;
+bool is_leave_forced(RingWorld& ring, const Uuid& node) {
+  wire::Peer peer;
+  peer.set_node(node.bytes());
+  const auto index = ring.index_of(peer);
+  return index && ring.disk(*index).visible()->get(keys::node("leave")).value_or("").contains("forced");
 }
 }  // namespace
 
@@ -214,9 +215,12 @@ void BlockOracle::look_at_leaders() {
       const auto& raft = *part->raft;
       arc.term = raft.term();
       if (!raft.view_committed() || std::exchange(arc.view_index, raft.view_index()) == raft.view_index()) continue;
-      const auto voters = raft.view().voters.size(), before = std::exchange(arc.voters, voters);
+      auto removed = std::exchange(arc.voters, {});
+      const auto before = removed.size(), voters = raft.view().voters.size();
+      for (const auto& voter : raft.view().voters) removed.erase(*arc.voters.insert(voter.node).first);
+      const auto is_forced = [this](const Uuid& node) { return is_leave_forced(ring_, node); };
       if (voters < before && std::cmp_less(voters, ring_.replicas_set_min()) &&
-          std::cmp_less(voters, ring_.options().replicas) && !is_suspended_ && !is_leave_forced(ring_))
+          std::cmp_less(voters, ring_.options().replicas) && !is_suspended_ && std::ranges::none_of(removed, is_forced))
         ring_.violation(fmt::format("W8: arc {} goes from {} voters to {}", number, before, raft.view().text()));
     }
   }

@@ -50,7 +50,7 @@ class BlockOracle {
   };
   struct ArcState {
     std::uint64_t term = 0, view_index = 0;
-    std::size_t voters = 0;
+    std::set<Uuid> voters;
   };
 
   void written(const std::string& file, const Bytes& contents);
