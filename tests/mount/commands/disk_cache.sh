@@ -43,7 +43,7 @@ read_all() {
   done
 }
 stays_local() {  # A busy machine may drop some writes of a pass, which the next one makes up for.
-  mount_cached
+  mount_cached "$@"
   read_all
   [ "$(fetched)" -lt $((files / 20)) ]
 }
@@ -95,6 +95,12 @@ kill -s KILL "$worker"
 wait_until "the worker ends" 60 gone "$worker"
 read_all
 is "what is written below its mount point" "$(ls -A "$work/disk")" ""
+
+step "a size far above that of the disk"
+mount -t tmpfs -o size=100m none "$work/disk"
+wait_until "the cache holds what fits" 120 stays_local 200G
+unmount_ring m
+umount "$work/disk"
 
 step "a disk that runs out of inodes"
 mount -t tmpfs -o size=100m,nr_inodes=200 none "$work/disk"

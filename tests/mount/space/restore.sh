@@ -106,6 +106,14 @@ wait $! || true
 [ "$(stat -c %a closed)" != 0 ] || grep -q 'give .*closed its mode 77 back' "$work/log/out" ||
   fail "restore says: $(cat "$work/log/out")"
 
+step "files come back only behind the mode that they had"
+chmod 755 closed
+rm -f closed/*
+"$bin/chordfs" snapshot restore closed good >"$work/log/out" 2>&1 &
+until compgen -G 'closed/*' >/dev/null || ! kill -0 $! 2>/dev/null; do :; done
+is "the directory's mode" "$(stat -c %a closed)" 700
+wait $!
+
 step "nobody covers .snapshots"
 mkdir -p home/other/good
 must_fail "a rename over .snapshots" mv -T home/other home/.snapshots

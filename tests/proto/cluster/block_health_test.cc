@@ -65,6 +65,26 @@ TEST(BlockHealthOfAClass, CountsOnlyHoldersThatTakeNewBlocks) {
   EXPECT_EQ(tolerance(0, 2, false), 1);
 }
 
+TEST(BlockHealthOfAClass, ASingleReplicaIsUnreachableWhileItsNewHolderIsEmpty) {
+  wire::Roster roster;
+  roster.set_number(1);
+  roster.set_replicas(1);
+  for (std::uint64_t i = 1; i <= 2; ++i) {
+    auto& node = *roster.add_nodes();
+    node.mutable_peer()->set_node(Uuid(i, i).bytes());
+    node.set_weight(1U << 30U);
+  }
+  roster.mutable_nodes(0)->set_state(wire::Roster::OUT);
+  const auto table = plan(first_table(0, {roster.nodes(0).peer()}), roster, 1);
+  wire::BlockStatus::Survey empty;
+  empty.set_epoch(table.epoch);
+  empty.set_lacking(bitmap_of(~Buckets()));
+  std::map<std::string, const wire::BlockStatus::Survey*> said{{roster.nodes(1).peer().node(), &empty}};
+  EXPECT_TRUE(BlockHealth(table, said).is_unreachable());
+  said[roster.nodes(0).peer().node()] = nullptr;
+  EXPECT_FALSE(BlockHealth(table, said).is_unreachable());
+}
+
 TEST_F(BlockHealthTest, AnArcWithALostBlockIsNotWhole) {
   EXPECT_TRUE(health().has_all(3));
   surveys[2].set_has_lost_blocks(true);
