@@ -119,6 +119,11 @@ wire::Attr Snapshots::list_of(Ino dir) {
   attr.set_parent(dir);
   attr.set_version(1);
   attr.set_no_xattrs(true);
+  // The list has no record of its changes, and an NFS client keeps its names, also absent ones, while the times stay.
+  constexpr std::int64_t kTimeStep = std::chrono::nanoseconds(30s).count();
+  const auto now = client_.runtime().wall_now() / kTimeStep * kTimeStep;
+  attr.set_mtime(now);
+  attr.set_ctime(now);
   return attr;
 }
 
