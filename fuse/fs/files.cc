@@ -75,6 +75,7 @@ void Files::let_go(const std::shared_ptr<InodeState>& inode) {
   coherence_.closed(inode);
   core_.attrs.note_closed(*inode);
   core_.inodes.erase(*inode);
+  locks_.mappings().forget(inode->ino);
   core_.delegations.note_closed(inode->ino);
 }
 

@@ -363,6 +363,12 @@ awaitable<Result<bool>> FileSystem::lock_after_releases(Handle handle, wire::Fil
 void FileSystem::before_confirming_releases(std::function<awaitable<void>()> read_queued) {
   impl_->locks.releases().connect_kernel(std::move(read_queued));
 }
+void FileSystem::note_lock_holder(Ino ino, std::uint32_t process) {
+  if (impl_->core.inodes.contains(ino)) impl_->locks.mappings().note(ino, process);
+}
+void FileSystem::find_mappings_with(FindMappedFiles find) {
+  impl_->locks.mappings().connect_kernel(std::move(find));
+}
 awaitable<Result<std::optional<wire::FileLock>>> FileSystem::test_lock(Handle handle, wire::FileLock lock) {
   return impl_->files.test_lock(handle, std::move(lock));
 }

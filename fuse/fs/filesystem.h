@@ -23,6 +23,7 @@
 #include "fuse/fs/calls.h"
 #include "fuse/fs/interruption.h"
 #include "fuse/fs/loss.h"
+#include "fuse/fs/mapped_files.h"
 #include "proto/client/client.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/limits.h"
@@ -157,6 +158,10 @@ class FileSystem {
   awaitable<Result<bool>> lock_after_releases(Handle handle, wire::FileLock lock);
   /// `read_queued` returns once the kernel's queued requests have been read, which may include such releases.
   void before_confirming_releases(std::function<awaitable<void>()> read_queued);
+  /// The process locks, unlocks or closes the open file. `find` is asked for its mappings before another mount gets a
+  /// lock.
+  void note_lock_holder(Ino ino, std::uint32_t process);
+  void find_mappings_with(FindMappedFiles find);
   /// A lock that is in the way of this one, if there is any.
   awaitable<Result<std::optional<wire::FileLock>>> test_lock(Handle handle, wire::FileLock lock);
   /// flush(); then the process loses all its record locks on the file, as POSIX has it.

@@ -18,6 +18,7 @@
 #include "fuse/fs/data/write_behind.h"
 #include "fuse/fs/interruption.h"
 #include "fuse/fs/locks/deadlocks.h"
+#include "fuse/fs/locks/holder_mappings.h"
 #include "fuse/fs/locks/lock_history.h"
 #include "fuse/fs/locks/pending_releases.h"
 
@@ -26,7 +27,7 @@ namespace chordfs::fs {
 class FileLocks {
  public:
   FileLocks(Core& core, WriteBehind& writes)
-      : core_(core), writes_(writes), deadlocks_(core), releases_(core.runtime()) {}
+      : core_(core), writes_(writes), deadlocks_(core), releases_(core.runtime()), mappings_(core, writes) {}
 
   /// `lock` without session. Waits if there is an `interruption`. True: pages that the kernel has of the file may be
   /// old.
@@ -39,6 +40,7 @@ class FileLocks {
   /// Like test(), after the holders have released the locks of files that they have closed.
   awaitable<Result<Conflict>> test_after_releases(std::shared_ptr<OpenFile> file, wire::FileLock lock);
   PendingReleases& releases() { return releases_; }
+  HolderMappings& mappings() { return mappings_; }
   /// A process has closed one of its descriptors: POSIX takes all its record locks on the file.
   awaitable<void> closed_by(std::shared_ptr<InodeState> inode, std::uint64_t owner);
   /// The last descriptor of an open file description is closed, and with it go its own locks: those of flock(2), and
@@ -108,6 +110,7 @@ class FileLocks {
   WriteBehind& writes_;
   Deadlocks deadlocks_;
   PendingReleases releases_;
+  HolderMappings mappings_;
   LockHistory history_;
   std::uint64_t next_waiter_ = first_number(core_.memos.generation());
   std::map<WaitKey, std::shared_ptr<Wait>> interrupted_;

@@ -55,10 +55,20 @@ std::uint32_t IdMap::unmapped() const {
   return static_cast<std::uint32_t>(id);
 }
 
+bool Owners::is_disguised(const wire::Attr& attr) const {
+  const auto mode = attr.mode();
+  // A set-id program would run with the IDs that are shown.
+  if (know(attr) || (attr.type() == wire::FILE_REGULAR && (mode & (S_ISUID | S_ISGID)))) return false;
+  // The mount does not hear of the open of a special file.
+  if (attr.type() != wire::FILE_REGULAR && attr.type() != wire::FILE_DIRECTORY) return mode & S_IWOTH;
+  return (mode & S_IWOTH) || ((mode & S_IWUSR) && users.here(attr.uid())) ||
+         ((mode & S_IWGRP) && (attr.acl() || groups.here(attr.gid())));
+}
+
 Owners::Shown Owners::shown(const wire::Attr& attr) const {
-  const bool open_to_all = attr.mode() & S_IWOTH;
-  return {users.here(attr.uid()).value_or(open_to_all ? users.somebody() : users.unmapped()),
-          groups.here(attr.gid()).value_or(open_to_all ? groups.somebody() : groups.unmapped())};
+  const bool is_shown_known = is_disguised(attr);
+  return {users.here(attr.uid()).value_or(is_shown_known ? users.somebody() : users.unmapped()),
+          groups.here(attr.gid()).value_or(is_shown_known ? groups.somebody() : groups.unmapped())};
 }
 
 std::string Owners::acl_here(std::string value) const {

@@ -48,8 +48,9 @@ struct Owners {
   struct Shown {
     std::uint32_t uid = 0, gid = 0;
   };
-  /// What the kernel is told. It lets nobody write to what belongs to somebody unknown, not even into a directory that
-  /// is open to all. So that is shown as somebody's here, and the mount refuses what only its owner may do.
+  /// The kernel lets nobody write to an inode whose owner or group is unknown, whatever its mode. So one that somebody
+  /// here may write is shown with known IDs, and the mount has to check the permissions itself.
+  bool is_disguised(const wire::Attr& attr) const;
   Shown shown(const wire::Attr& attr) const;
   /// An access control list as the ring has it, and back. Entries for who does not exist here are left out.
   std::string acl_here(std::string value) const;

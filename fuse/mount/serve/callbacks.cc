@@ -271,8 +271,8 @@ void release(fuse_req_t request, fuse_ino_t ino, fuse_file_info* info) {
   begin(request, "release", &Operations::release, ino, info->fh);
 }
 
-void opendir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
-  begin(request, "opendir", &Operations::open_directory, *info);
+void opendir(fuse_req_t request, fuse_ino_t dir, fuse_file_info* info) {
+  begin(request, "opendir", &Operations::open_directory, dir, *info);
 }
 
 void readdir(fuse_req_t request, fuse_ino_t dir, size_t size, off_t offset, fuse_file_info* info) {

@@ -12,9 +12,6 @@
 
 namespace chordfs::mount {
 
-/// The kernel keeps so many background requests in flight: read-ahead, asynchronous I/O, write-back and releases.
-inline constexpr unsigned kBackgroundMax = 64;
-
 /// The session's userdata.
 struct Target {
   Runtime& runtime;

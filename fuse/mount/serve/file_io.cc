@@ -24,7 +24,17 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
   const auto to = info.lock_owner != 0 ? Destination::program : Destination::page_cache;
   auto locked = to == Destination::program ? Invalidator::Locked() : invalidator_.reading(ino, offset, size);
   const auto generation = files_.open_state(ino).value_or(FileSystem::OpenState()).generation;
+  std::optional<StalledReadAhead::Waiting> read_ahead;
+  // Only read-ahead asks for several pages.
+  if (to == Destination::page_cache && std::cmp_greater(size, getpagesize())) {
+    read_ahead.emplace(stalled_reads_, [&request, &locked] {
+      locked.release();
+      request.finish(EAGAIN);
+    });
+  }
   auto bytes = co_await files_.read(info.fh, offset, size, to);
+  if (read_ahead && read_ahead->has_failed()) co_return;
+  read_ahead.reset();
   const auto may_be_padded = [&] {
     return bytes && bytes->size() < size && to == Destination::page_cache && sizes_.may_be_too_large(ino);
   };

@@ -63,6 +63,8 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   moved_names_.waited(thread, files_.client().runtime().now() - request.begun());
   if (!attr) moved_names_.passed(thread);
   if (!attr) co_return fail_lookup(request, {dir, name}, attr.error());
+  if (!owners().same() && name != "." && name != "..")
+    if (!co_await check_access(request, dir, X_OK)) co_return;
   // A directory that was moved out of the subtree must not lead to the ring's root, whose number is the top's node ID.
   if (attr->ino() == kRootIno && subtree_.top() != kRootIno) co_return request.finish(ESTALE);
   if (sizes_.may_be_too_large(attr->ino())) co_await sizes_.lower_for_entry(*attr, thread);
@@ -103,6 +105,8 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
 awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttributes set, Handle handle) {
   if (handle != 0)
     if (auto usable = co_await files_.check_usable(handle); !usable) co_return request.fail(usable.error());
+  if (set.size && handle == 0)
+    if (!co_await check_access(request, ino, W_OK)) co_return;
   if (set.size) direct_reads_.truncated(ino);
   if (set.mode || set.uid || set.gid || set.atime || set.mtime)
     if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
@@ -133,21 +137,25 @@ awaitable<void> Operations::read_link(Request request, Ino ino) {
 }
 
 awaitable<void> Operations::make(Request request, Ino dir, std::string name, NewObject object) {
+  if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
   auto caller = caller_of(request);
   request.entry(co_await files_.make(dir, std::move(name), std::move(object), caller, request.number()));
 }
 
 awaitable<void> Operations::link(Request request, Ino ino, Ino dir, std::string name) {
+  if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
   const auto attr = co_await files_.link(ino, dir, std::move(name), request.number());
   request.entry(attr, {}, {.is_open = files_.open_state(ino).has_value()});
 }
 
 awaitable<void> Operations::unlink(Request request, Ino dir, std::string name) {
+  if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
   request.finish(co_await files_.unlink(dir, std::move(name), request.number(), caller_of(request)));
 }
 
 awaitable<void> Operations::remove_directory(Request request, Ino dir, std::string name) {
+  if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
   request.finish(co_await files_.remove_directory(dir, std::move(name), request.number(), caller_of(request)));
 }
@@ -155,7 +163,9 @@ awaitable<void> Operations::remove_directory(Request request, Ino dir, std::stri
 awaitable<void> Operations::rename(Request request, Ino dir, std::string name, Ino to_dir, std::string to_name,
                                    Rename how, Leaves leaves) {
   moved_names_.passed(request.process());
+  if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
   if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
+  if (!co_await check_access(request, to_dir, W_OK | X_OK)) co_return;
   if (auto may = co_await check_sticky(to_dir, to_name); !may) co_return request.fail(may.error());
   const auto whiteout = leaves == Leaves::whiteout ? std::optional(request.caller()) : std::nullopt;
   request.finish(co_await files_.rename(dir, std::move(name), to_dir, std::move(to_name), how, whiteout,
@@ -183,6 +193,12 @@ static Access access_of(int flags) {
   constexpr int kOpenedToExecute = 0x20;  // __FMODE_EXEC
   if ((flags & O_ACCMODE) != O_RDONLY) return Access::read_write;
   return flags & kOpenedToExecute ? Access::execute : Access::read_only;
+}
+
+static std::uint32_t permissions_for(int flags) {
+  if (access_of(flags) == Access::execute) return X_OK;
+  const auto access = flags & O_ACCMODE;
+  return (access != O_WRONLY ? R_OK : 0) | (access != O_RDONLY || (flags & O_TRUNC) ? W_OK : 0);
 }
 
 void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber call, bool maps_direct_files) {
@@ -218,6 +234,7 @@ awaitable<void> Operations::reply_created(Request request, Opened opened, fuse_f
 
 awaitable<void> Operations::create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info,
                                    bool maps_direct_files) {
+  if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
   const auto caller = caller_of(request);
   for (;;) {
     auto made = co_await files_.create(dir, name, object, caller, request.number());
@@ -245,13 +262,8 @@ awaitable<Result<std::optional<Opened>>> Operations::open_existing(const Request
   if (attr.type() != wire::FILE_REGULAR || !owners().know(attr) || is_protected ||
       attr.mode() != without_set_id(attr.mode()))
     co_return std::optional<Opened>();
-  auto acl = Acl::from_mode(attr.mode());
-  if (attr.acl()) {
-    CO_TRY(const auto value, co_await files_.get_xattr(attr.ino(), std::string(kAccessAcl)));
-    CO_TRY(acl, Acl::parse(value));
-  }
-  const auto access = flags & O_ACCMODE;
-  const std::uint32_t wanted = (access != O_WRONLY ? R_OK : 0) | (access != O_RDONLY || (flags & O_TRUNC) ? W_OK : 0);
+  CO_TRY(const auto acl, co_await acl_of(attr));
+  const auto wanted = permissions_for(flags);
   const auto permits = [&](const auto& in_group) {
     return acl.permits(wanted, {attr.uid(), attr.gid()}, uid, in_group);
   };
@@ -277,6 +289,7 @@ awaitable<Result<std::optional<Opened>>> Operations::open_existing(const Request
 
 awaitable<void> Operations::create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info,
                                            bool maps_direct_files) {
+  if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
   auto opened = co_await files_.create(dir, {}, std::move(object), caller_of(request), request.number());
   if (!opened) co_return request.fail(opened.error());
   co_await reply_created(std::move(request), *std::move(opened), info, maps_direct_files);
@@ -299,6 +312,7 @@ awaitable<Result<Opened>> Operations::open_file(Ino ino, int flags, CallNumber c
 
 awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, bool maps_direct_files) {
   const auto access = access_of(info.flags);
+  if (!co_await check_access(request, ino, permissions_for(info.flags))) co_return;
   const auto opened = co_await open_file(ino, info.flags, request.number());
   if (!opened) co_return request.fail(opened.error());
   describe(info, *opened, request.number(), maps_direct_files);
@@ -328,6 +342,8 @@ awaitable<void> Operations::finish(Request request, Ino ino, Result<void> done) 
 }
 
 awaitable<void> Operations::flush(Request request, Ino ino, Handle handle, std::uint64_t lock_owner) {
+  if (const auto file = files_.open_state(ino); file && file->has_locks)
+    files_.note_lock_holder(ino, calling_process(request));
   auto done = co_await files_.close(handle, lock_owner);
   twins_.unlocked_all(ino, lock_owner);
   // The mount's own descriptor would make an unmount fail.
@@ -353,6 +369,7 @@ static bool is_lmdb_lock(const KernelInodes& inodes, Ino ino, const wire::FileLo
 awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::FileLock lock, bool waits) {
   const bool is_unlock = lock.type() == wire::FileLock::NONE;
   lock.set_mapped(is_lmdb_lock(inodes_, ino, lock) && files_.is_writable(ino));
+  files_.note_lock_holder(ino, calling_process(request));
   Result<bool> old = false;
   if (waits) {
     Interruptible signals(request);
@@ -423,11 +440,11 @@ awaitable<void> Operations::release(Request request, Ino ino, Handle handle) {
   request.finish();
 }
 
-awaitable<void> Operations::open_directory(Request request, fuse_file_info info) {
-  // The ring need not be asked: the kernel has just fetched the directory's attributes to check the permissions.
+awaitable<void> Operations::open_directory(Request request, Ino ino, fuse_file_info info) {
+  // As a rule the ring is not asked: the kernel has just fetched the directory's attributes to check the permissions.
+  if (!co_await check_access(request, ino, R_OK)) co_return;
   info.fh = next_directory_++;
   request.opened(info);
-  co_return;
 }
 
 awaitable<void> Operations::read_directory(Request request, Ino ino, Handle handle, Listing listing,
@@ -452,6 +469,8 @@ awaitable<void> Operations::release_directory(Request request, Handle handle) {
 }
 
 awaitable<void> Operations::get_xattr(Request request, Ino ino, std::string name, std::size_t room) {
+  if (name.starts_with(kUserXattrs))
+    if (!co_await check_access(request, ino, R_OK)) co_return;
   auto value = co_await files_.get_xattr(ino, name);
   if (!value) co_return request.fail(value.error());
   if (is_acl(name)) value = owners().acl_here(*std::move(value));
@@ -471,8 +490,11 @@ awaitable<void> Operations::list_xattrs(Request request, Ino ino, std::size_t ro
 }
 
 awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name, std::string value, SetXattr how) {
-  if (!name.starts_with(kUserXattrs))
-    if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
+  if (name.starts_with(kUserXattrs)) {
+    if (!co_await check_access(request, ino, W_OK)) co_return;
+  } else if (auto may = co_await check_owner(ino); !may) {
+    co_return request.fail(may.error());
+  }
   const bool access = name == kAccessAcl;
   if (is_acl(name)) value = owners().acl_outside(std::move(value));
   auto done = co_await files_.set_xattr(ino, std::move(name), std::move(value), how, request.number());
@@ -481,8 +503,11 @@ awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name
 }
 
 awaitable<void> Operations::remove_xattr(Request request, Ino ino, std::string name) {
-  if (!name.starts_with(kUserXattrs))
-    if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
+  if (name.starts_with(kUserXattrs)) {
+    if (!co_await check_access(request, ino, W_OK)) co_return;
+  } else if (auto may = co_await check_owner(ino); !may) {
+    co_return request.fail(may.error());
+  }
   request.finish(co_await files_.remove_xattr(ino, std::move(name), request.number()));
 }
 

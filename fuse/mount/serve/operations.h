@@ -22,11 +22,15 @@
 #include "fuse/mount/page_cache/invalidator.h"
 #include "fuse/mount/page_cache/kernel_sizes.h"
 #include "fuse/mount/page_cache/page_twins.h"
+#include "fuse/mount/page_cache/stalled_read_ahead.h"
 #include "fuse/mount/restart/unanswered.h"
 #include "proto/base/bytes.h"
+#include "proto/wire/posix/acl.h"
 
 namespace chordfs::mount {
 
+/// The kernel keeps so many background requests in flight: read-ahead, asynchronous I/O, write-back and releases.
+inline constexpr unsigned kBackgroundMax = 64;
 inline constexpr std::size_t kLookedUpInMax = 64;
 inline const std::string kCapability = "security.capability";
 
@@ -55,7 +59,10 @@ class Operations {
   /// `device` is the mount's "MAJOR:MINOR".
   void start(std::string device) { sizes_.start(std::move(device)); }
   /// Call this while requests are still served.
-  awaitable<void> stop() { return sizes_.stop(); }
+  awaitable<void> stop() {
+    co_await stalled_reads_.stop();
+    co_await sizes_.stop();
+  }
   awaitable<void> drop_recalled_pages(Ino ino);
   /// Takes what earlier servers knew of the handles that the kernel has got.
   void inherit(const Unanswered& requests);
@@ -100,7 +107,7 @@ class Operations {
   awaitable<void> seek(Request request, Ino ino, Handle handle, std::uint64_t offset, Seek what);
   awaitable<void> release(Request request, Ino ino, Handle handle);
 
-  awaitable<void> open_directory(Request request, fuse_file_info info);
+  awaitable<void> open_directory(Request request, Ino ino, fuse_file_info info);
   awaitable<void> read_directory(Request request, Ino ino, Handle handle, Listing listing, std::uint64_t cookie,
                                  std::size_t bytes_max);
   awaitable<void> release_directory(Request request, Handle handle);
@@ -124,6 +131,11 @@ class Operations {
   static Result<void> check_owner(const wire::Attr& attr);
   /// The same of a name that is to go from a sticky directory.
   awaitable<Result<void>> check_sticky(Ino dir, std::string name);
+  /// Checks the `wanted` bits of rwx for an inode that the kernel knows under false owners.
+  awaitable<Result<bool>> is_permitted(const Request& request, Ino ino, std::uint32_t wanted);
+  /// Does that, and fails the request if it returns false.
+  awaitable<bool> check_access(Request& request, Ino ino, std::uint32_t wanted);
+  awaitable<Result<Acl>> acl_of(wire::Attr attr);
   /// What a change of contents by an ordinary user does to set-id bits, where the kernel leaves it to us.
   awaitable<Result<void>> clear_set_id(const Request& request, Ino ino);
   /// Before contents change in a way of which the kernel, or one before 6.1, leaves this to us: what the file lets its
@@ -148,6 +160,8 @@ class Operations {
   }
   /// Returns the caller with its process, by which the trash tells one `rm -r` from other removals.
   Caller caller_of(const Request& request);
+  /// Returns 0 for a process in another PID namespace.
+  std::uint32_t calling_process(const Request& request);
   /// Returns the caller's user, perhaps as it was a moment ago. No permission may rest on that.
   uid_t recent_uid(const Request& request);
   awaitable<void> lookup_alias(Request request, Ino ino);
@@ -172,6 +186,8 @@ class Operations {
   DirectReads direct_reads_{files_.client().runtime()};
   KernelSizes sizes_;
   DirectWrites direct_writes_;
+  StalledReadAhead stalled_reads_{files_.client().runtime(), kBackgroundMax / 2,
+                                  [this] { return files_.client().has_outage(); }};
   Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   Lru<pid_t, std::pair<uid_t, Time>> users_{kThreadsMax};
   fs::Memos& memos_;

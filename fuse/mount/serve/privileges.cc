@@ -22,11 +22,15 @@ uid_t Operations::recent_uid(const Request& request) {
 Caller Operations::caller_of(const Request& request) {
   auto caller = request.caller();
   caller.uid = owners().users.outside(recent_uid(request));
-  const auto thread = request.process();
-  if (thread <= 0) return caller;
-  if (!processes_.contains(thread)) processes_.put(thread, process_of(thread));
-  caller.process = static_cast<std::uint32_t>(*processes_.find(thread));
+  caller.process = calling_process(request);
   return caller;
+}
+
+std::uint32_t Operations::calling_process(const Request& request) {
+  const auto thread = request.process();
+  if (thread <= 0) return 0;
+  if (!processes_.contains(thread)) processes_.put(thread, process_of(thread));
+  return static_cast<std::uint32_t>(*processes_.find(thread));
 }
 
 Result<void> Operations::check_owner(const wire::Attr& attr) {
@@ -38,6 +42,29 @@ awaitable<Result<void>> Operations::check_owner(Ino ino) {
   if (owners().same()) co_return Result<void>();
   CO_TRY(auto attr, co_await files_.get_attributes(ino));
   co_return check_owner(attr);
+}
+
+awaitable<Result<Acl>> Operations::acl_of(wire::Attr attr) {
+  if (!attr.acl()) co_return Acl::from_mode(attr.mode());
+  CO_TRY(const auto value, co_await files_.get_xattr(attr.ino(), std::string(kAccessAcl)));
+  co_return Acl::parse(value);
+}
+
+awaitable<Result<bool>> Operations::is_permitted(const Request& request, Ino ino, std::uint32_t wanted) {
+  CO_TRY(const auto attr, co_await files_.get_attributes(ino));
+  if (!owners().is_disguised(attr)) co_return true;
+  CO_TRY(const auto acl, co_await acl_of(attr));
+  // No capability covers an inode with an unknown owner or group (capable_wrt_inode_uidgid).
+  const auto uid = owners().users.outside(uid_of(request.process(), request.sent_uid()));
+  co_return acl.permits(wanted, {attr.uid(), attr.gid()}, uid, std::bind_front(&Request::in_group, &request));
+}
+
+awaitable<bool> Operations::check_access(Request& request, Ino ino, std::uint32_t wanted) {
+  if (owners().same()) co_return true;
+  const auto permitted = co_await is_permitted(request, ino, wanted);
+  if (!permitted) request.fail(permitted.error());
+  if (permitted && !*permitted) request.finish(EACCES);
+  co_return permitted.value_or(false);
 }
 
 awaitable<Result<void>> Operations::check_sticky(Ino dir, std::string name) {

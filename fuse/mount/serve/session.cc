@@ -18,6 +18,7 @@
 #include <cstring>
 #include <utility>
 
+#include "fuse/mount/caller/mappings.h"
 #include "fuse/mount/kernel/newer_protocol.h"
 #include "fuse/mount/kernel/private_device.h"
 #include "proto/base/check.h"
@@ -174,6 +175,7 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   target_.device = device;
   target_.trace.start(device_);
   operations_.start(device_);
+  files_.find_mappings_with(std::bind_front(&Session::find_mappings, this));
   files_.before_confirming_releases([this] { return wait_for_queued_requests(); });
   if (files_.client().timeout() > 0s) interrupted_calls_.start(device);
   if (kept_.resumes()) {
@@ -234,6 +236,13 @@ awaitable<void> Session::wait_for_queued_requests() {
   }
 }
 
+awaitable<MappedFiles> Session::find_mappings(std::vector<std::uint32_t> processes) {
+  const auto found = std::make_shared<MappedFiles>(MappedFiles{.is_complete = false});
+  std::function<void()> look = [found, processes, device = device_] { *found = files_mapped_by(processes, device); };
+  co_await invalidator_.call(std::move(look));
+  co_return *found;
+}
+
 awaitable<Problem> Session::ready() {
   if (kept_.resumes()) co_return std::nullopt;
   if (!co_await initialised_.wait_for(runtime_, kInitLimit))
@@ -270,6 +279,7 @@ awaitable<void> Session::stop() {
   // This is first, because the next mount may get the same device number.
   co_await target_.trace.stop();
   files_.when_pages_are_old([](Ino) {}, {});
+  files_.find_mappings_with({});
   files_.before_confirming_releases({});
   co_await moved_names_.stop();
   co_await inodes_.stop();

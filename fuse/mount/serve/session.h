@@ -60,6 +60,7 @@ class Session {
 
   awaitable<void> read_requests();
   awaitable<void> wait_for_queued_requests();
+  awaitable<MappedFiles> find_mappings(std::vector<std::uint32_t> processes);
   /// `polls`: the last request was answered at once, so its program is about to bring the next.
   ReceiveBuffer::Served serve_next(bool polls, int& error);
 

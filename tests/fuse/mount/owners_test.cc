@@ -75,12 +75,16 @@ TEST(Owners, UsersAndGroupsHaveTheirOwnMaps) {
   EXPECT_EQ(owners.users.outside(12), kNobody);
   for (const auto& [uid, gid, mode, shown_uid, shown_gid] :
        std::vector<std::array<std::uint32_t, 5>>{{1001, 2001, 0666, 11, 21},
-                                                 {1001, 1001, 0664, 11, kNobody},
-                                                 {2001, 2001, 0664, kNobody, 21},
+                                                 {1001, 1001, 0464, 11, kNobody},
+                                                 {1001, 1001, 0644, 11, 20},
+                                                 {1001, 1001, 06755, 11, kNobody},
+                                                 {2001, 2001, 0644, kNobody, 21},
+                                                 {2001, 2001, 0664, 10, 21},
                                                  {0, 0, 0666, 10, 20}}) {
     wire::Attr attr;
     attr.set_uid(uid);
     attr.set_gid(gid);
+    attr.set_type(wire::FILE_REGULAR);
     attr.set_mode(mode);
     EXPECT_EQ(owners.shown(attr).uid, shown_uid);
     EXPECT_EQ(owners.shown(attr).gid, shown_gid);

@@ -3,6 +3,7 @@
 
 import contextlib
 import fcntl
+import itertools
 import mmap
 import multiprocessing
 import os
@@ -275,6 +276,25 @@ def each_kind_of_lock_excludes_and_passes_a_mapping_on():
                 lock(files[holder], fcntl.LOCK_UN)
 
 
+def a_lock_file_passes_a_mapping_of_another_file_on():
+    for lock, closes in itertools.product((fcntl.lockf, fcntl.flock), (False, True)):
+        with contextlib.ExitStack() as stack:
+            paths = [f"{mount}/guarded-{lock.__name__}-{closes}" for mount in MOUNTS[:2]]
+            files = [stack.enter_context(open(path, "w+b")) for path in paths]
+            files[0].truncate(PAGE)
+            mappings = [stack.enter_context(mmap.mmap(file.fileno(), PAGE)) for file in files]
+            # A host that locks again and again is given the locks to keep.
+            for turn, holder in enumerate([0, 1, 0, 1] + [0] * 20 + [1] * 20 + [0]):
+                guard = stack.enter_context(open(paths[holder] + ".lock", "ab"))
+                lock(guard, fcntl.LOCK_EX)
+                assert mappings[holder][0] == turn, (lock.__name__, closes, turn)
+                mappings[holder][0] += 1
+                if closes:
+                    guard.close()
+                else:
+                    lock(guard, fcntl.LOCK_UN)
+
+
 def a_lock_holder_reads_up_to_the_end_that_the_last_one_left():
     """Each holder adds or removes one byte, while the other mounts open the file and ask for the lock."""
     barrier, first = multiprocessing.Barrier(len(MOUNTS), timeout=120), b"x" * 10
@@ -334,6 +354,7 @@ for test in (a_lookup_does_not_hide_the_end_from_an_open_file, a_mapped_write_do
              a_call_does_not_hide_the_end_from_the_next_read, a_reader_gets_no_zeros_after_a_truncation,
              a_reader_does_not_zero_a_write_after_a_truncation,
              readers_never_see_half_a_transaction, locked_updates_are_not_lost,
-             each_kind_of_lock_excludes_and_passes_a_mapping_on, a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
+             each_kind_of_lock_excludes_and_passes_a_mapping_on, a_lock_file_passes_a_mapping_of_another_file_on,
+             a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
     test()
     print(test.__name__.replace("_", " "), flush=True)

@@ -28,6 +28,15 @@ setfacl -d -m "g:$group:rwx" "$m/open"
 install -d -m 1777 -o $user -g $group "$m/sticky"
 install -m 666 /dev/null "$m/sticky/roots"
 install -m 666 /dev/null "$m/open/roots"
+install -d -g $group -m 775 "$m/team"
+install -g $group -m 664 /dev/null "$m/team/file"
+install -o $user -m 600 /dev/null "$m/foreign-group"
+install -d -m 700 "$m/granted" "$m/granted-to-other"
+install -m 644 /dev/null "$m/granted-to-other/file"
+setfacl -m "u:$user:rwx" "$m/granted"
+setfacl -m u:77:rwx "$m/granted-to-other"
+install -d -m 1733 "$m/drop"
+install -m 622 /dev/null "$m/mailbox"
 
 cat >"$work/inside.sh" <<'INSIDE'
 set -eu
@@ -50,12 +59,15 @@ python3 -c 'import fcntl; fcntl.ioctl(open("m/made"), 0x40046602, bytes(8))'
 if python3 -c 'import fcntl; fcntl.ioctl(open("m/shared"), 0x40046602, bytes(8))' 2>/dev/null; then exit 1; fi
 chmod 2755 m/made
 test -g m/made
+for file in team/file team/new foreign-group granted/new drop/new mailbox; do echo more >>m/$file; done
 echo more >>m/his
 rm m/his
 getfacl -cn m/listed 2>/dev/null | grep -q '^user:0:rw-' || { echo "the list says $(getfacl -cn m/listed)"; exit 1; }
 for forbidden in 'rm -f m/roots' 'mv m/roots m/taken' 'mv m/made m/roots' 'chmod 777 m/roots' 'chmod 700 m' 'touch -d yesterday m' \
   'rm -f m/shared' 'mv m/shared m/taken' 'mv m/made m/shared' 'rmdir m/open' 'chown 0 m/shared' 'chgrp 0 m/shared' \
-  'touch -a -d yesterday m' 'touch -m -d yesterday m' 'setfacl -m u:0:r m/shared' 'setfacl -k m/open'; do
+  'touch -a -d yesterday m' 'touch -m -d yesterday m' 'setfacl -m u:0:r m/shared' 'setfacl -k m/open' \
+  'ls m/drop' 'cat m/mailbox' 'ls m/granted-to-other' 'cat m/granted-to-other/file' 'mkdir m/granted-to-other/new' \
+  'rm -f m/granted-to-other/file' 'chmod 777 m/team'; do
   if $forbidden 2>/dev/null; then echo "went well: $forbidden"; exit 1; fi
 done
 INSIDE

@@ -1,0 +1,41 @@
+#pragma once
+// A lock often guards other files than its own. HolderMappings remembers which processes have held a file's locks, so
+// that what they wrote through mappings of other files is written back before another mount gets a lock.
+//
+// Owner: FileLocks. Thread: the Runtime's. Limits: kHoldersMax processes for each open file.
+
+#include <cstdint>
+#include <map>
+
+#include "fuse/fs/data/write_behind.h"
+#include "fuse/fs/mapped_files.h"
+
+namespace chordfs::fs {
+
+class HolderMappings {
+ public:
+  HolderMappings(Core& core, WriteBehind& writes) : core_(core), writes_(writes) {}
+
+  void connect_kernel(FindMappedFiles find) { find_ = std::move(find); }
+
+  /// The process locks or unlocks the file. 0 stands for one in another PID namespace.
+  void note(Ino locked, std::uint32_t process) { holders_[locked][process] = ++notes_; }
+  /// The file's last handle is closed.
+  void forget(Ino locked) { holders_.erase(locked); }
+  /// Call write_back() if this returns true.
+  bool is_full(Ino locked) const;
+  /// Writes back and commits the other files that the noted processes have mapped, and then forgets these processes.
+  awaitable<void> write_back(Ino locked);
+
+ private:
+  static constexpr std::size_t kHoldersMax = 256;
+
+  Core& core_;
+  WriteBehind& writes_;
+  FindMappedFiles find_;
+  /// Each process has the number of its last note.
+  std::map<Ino, std::map<std::uint32_t, std::uint64_t>> holders_;
+  std::uint64_t notes_ = 0;
+};
+
+}  // namespace chordfs::fs
