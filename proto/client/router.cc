@@ -386,6 +386,8 @@ awaitable<Result<Reply>> Router::call_arc(ArcNumber arc, Request request, Durati
   if (hooks_.timeout() == 0s || deadline != kClientDeadline)
     co_return co_await try_arc(arc, std::move(request), deadline);
   int uploads = 0;
+  bool is_repeated = false;
+  const AtEnd count_down([&] { calls_repeated_ -= is_repeated ? 1 : 0; });
   for (auto since = runtime_.now();;) {
     bool has_uploaded = false;
     auto reply = co_await try_arc(arc, request, deadline, since, nullptr,
@@ -396,6 +398,7 @@ awaitable<Result<Reply>> Router::call_arc(ArcNumber arc, Request request, Durati
       continue;
     }
     if (reply.code() != Errc::unavailable || runtime_.now() >= co_await give_up_at(arc, since)) co_return reply;
+    if (!std::exchange(is_repeated, true)) ++calls_repeated_;
     co_await runtime_.sleep(runtime_.jitter(kWaitEvery));
   }
 }

@@ -85,7 +85,7 @@ class Router {
                                    bool* has_uploaded = nullptr);
   /// Client describes these.
   awaitable<Time> give_up_at(ArcNumber arc, Time since);
-  bool has_outage() const { return outages_.any(runtime_.now()); }
+  bool has_outage() const { return calls_repeated_ > 0 || outages_.any(runtime_.now()); }
   awaitable<Result<Location>> locate(Id id);
   /// Returns one node's status with all its pages. The timeout is for each of them.
   awaitable<Result<wire::Status>> status_of(Endpoint node, wire::StatusRequest request, Duration timeout);
@@ -122,6 +122,8 @@ class Router {
   std::map<ArcNumber, Endpoint> cache_;
   Time probes_paid_at_ = Time::min();  ///< The token bucket of watch_majority() is full again then.
   Outages outages_;
+  /// These calls have found their data unavailable, and wait for it. Their arcs may answer, as when a class is down.
+  std::size_t calls_repeated_ = 0;
   RequestExpiry expiry_;
   Locations locations_;
   Counters counters_;

@@ -26,7 +26,7 @@ struct CacheSizes {
   std::uint64_t commit_bytes;   ///< Of one file: that much is committed at once.
   std::size_t blocks_queued;    ///< Written blocks on their way, or waiting for it.
   std::size_t block_bytes;      ///< Blocks that were read.
-  std::size_t fetch_bytes;      ///< Blocks that are on their way here.
+  std::size_t fetch_bytes;      ///< Blocks of one storage class that are on their way here.
   std::uint64_t window_bytes;   ///< The read-ahead of one stream.
   std::size_t puts;             ///< Large blocks that are on their way to the nodes.
   std::size_t answer_bytes;     ///< What arcs answered and leased.

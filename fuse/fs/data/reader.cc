@@ -278,6 +278,11 @@ awaitable<Result<Bytes>> Reader::fetch_all(std::vector<Fetch> fetches, std::shar
   co_return std::move(job->buffer).freeze();
 }
 
+awaitable<Semaphore::Hold> Reader::acquire(std::map<ClassNumber, Semaphore>& limits, const BlockRange& range) const {
+  auto& limit = limits.try_emplace(class_of_block(range.block), core_.sizes.fetch_bytes).first->second;
+  return limit.acquire(fetch_cost(range));
+}
+
 awaitable<void> Reader::fetch_share(Share share, Fetch what) {
   auto offset = what.offset;
   auto bytes = co_await fetch(std::move(what));
@@ -310,7 +315,7 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
   // Reads that join a fetch take no place, or one unavailable block would hold up those of all others.
   const auto joins = [&] { return shared != nullptr && cache_.expected(*shared); };
   Semaphore::Hold place;
-  if (!joins()) place = co_await fetching_.acquire(fetch_cost(shared != nullptr ? *shared : wanted));
+  if (!joins()) place = co_await acquire(fetching_, shared != nullptr ? *shared : wanted);
   if (joins()) place = {};
   if (shared != nullptr) {
     queued_.erase(key_of(*shared));
@@ -353,7 +358,7 @@ bool Reader::prefetch(const BlockRange& range) {
 }
 
 awaitable<void> Reader::fetch_ahead(BlockRange range) {
-  const auto place = co_await fetching_ahead_.acquire(fetch_cost(range));
+  const auto place = co_await acquire(fetching_ahead_, range);
   if (queued_.erase(key_of(range)) == 0 || cache_.expected(range)) co_return;
   // Whether it succeeded does not matter: the read itself will see.
   std::ignore = co_await cache_.fetch(std::move(range));

@@ -25,11 +25,7 @@ TUNABLE(std::uint64_t, kSmallBlockBytes, 128U << 10, 1024);
 
 class Reader {
  public:
-  Reader(Core& core, Defragmenter& defragmenter)
-      : core_(core),
-        defragmenter_(defragmenter),
-        fetching_(core.sizes.fetch_bytes),
-        fetching_ahead_(core.sizes.fetch_bytes) {}
+  Reader(Core& core, Defragmenter& defragmenter) : core_(core), defragmenter_(defragmenter) {}
 
   awaitable<Result<Bytes>> read(std::shared_ptr<OpenFile> file, std::uint64_t offset, std::size_t size, Destination to);
   /// Fetches the range into the cache in the background. Returns false if it is there or on its way already.
@@ -75,6 +71,7 @@ class Reader {
 
   awaitable<Result<Bytes>> fetch(Fetch what);
   awaitable<Result<Bytes>> fetch_all(std::vector<Fetch> fetches, std::shared_ptr<Job> job);
+  awaitable<Semaphore::Hold> acquire(std::map<ClassNumber, Semaphore>& limits, const BlockRange& range) const;
   awaitable<void> fetch_share(Share share, Fetch what);
 
   awaitable<void> read_ahead(std::shared_ptr<InodeState> inode, Range range);
@@ -83,8 +80,8 @@ class Reader {
   Core& core_;
   Defragmenter& defragmenter_;
   BlockCache& cache_ = core_.blocks;
-  Semaphore fetching_;
-  Semaphore fetching_ahead_;
+  /// Each storage class has its own limits, because one whose disks are down must not hold up the others.
+  std::map<ClassNumber, Semaphore> fetching_, fetching_ahead_;
   /// The read-ahead of the ranges with these keys waits for its turn. A read that comes first cancels it.
   std::set<std::string> queued_;
   ActiveStreams streams_;

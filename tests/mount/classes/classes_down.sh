@@ -1,0 +1,45 @@
+#!/usr/bin/env bash
+# The only node of a class is down. Programs that wait for its files hold up no others.
+# shellcheck source=tests/mount/lib/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
+
+arcs=8
+start_node a
+for name in b c; do start_node $name a; done
+CHORDFS_VIA=$(peer a)
+export CHORDFS_VIA
+chordfs disk tag "$(peer c)" "$work/data/c" local >/dev/null
+wait_until "the tag is known" 60 chordfs class create scratch --disks local --replicas 1 --force
+mount_ring writer a b
+mkdir "$(at writer)"/{scratch,safe}
+chordfs class set /scratch scratch
+head -c 1M /dev/urandom >"$work/contents"
+# The kernel has fewer slots for read-ahead.
+count=80
+for name in $(seq -f scratch/%g $count) safe/buffered safe/direct; do cp "$work/contents" "$(at writer)/$name"; done
+sync "$(at writer)"
+wait_whole a
+
+mount_options=(-o 'hard,cache-size=32M')
+mount_ring m a b
+m=$(at m)
+kill_node c
+readers=()
+for number in $(seq $count); do
+  cmp "$m/scratch/$number" "$work/contents" &
+  readers+=($!)
+done
+all_wait() {
+  local reader
+  for reader in "${readers[@]}"; do readlink "/proc/$reader/fd/"* | contains /scratch/ || return 1; done
+}
+wait_until "all readers have opened their files" 120 all_wait
+timeout -s KILL 120 cmp "$m/safe/buffered" "$work/contents" || fail "a read waits behind those of another class"
+timeout -s KILL 120 dd if="$m/safe/direct" iflag=direct bs=1M status=none | cmp - "$work/contents"
+step "a file of another class is read while $count programs wait"
+
+launch_node c
+node_serves c
+for reader in "${readers[@]}"; do wait "$reader" || fail "a program that has waited got an error or wrong bytes"; done
+step "they go on when the node is back"
+finish
