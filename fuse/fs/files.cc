@@ -425,6 +425,7 @@ awaitable<void> Files::release(Handle handle) {
   prepaid_.erase(handle);
   std::optional<PendingReleases::Release> pending;
   if (!inode->locks.none()) pending.emplace(locks_.releases(), inode->ino);
+  auto closing = locks_.begin_close(*file);
   if (!file->is_read_only) --inode->write_handles;
   reader_.note_closed(handle);
   const auto is_last = [&] { return inode->handles - inode->closing_handles == 1; };
@@ -452,7 +453,7 @@ awaitable<void> Files::release(Handle handle) {
   {
     ++inode->closing_handles;
     const AtEnd closed([&] { --inode->closing_handles; });
-    co_await locks_.closed(file);
+    co_await locks_.closed(inode, std::move(closing));
   }
   core_.client.released(inode->ino);
   let_go(inode);

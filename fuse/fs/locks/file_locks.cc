@@ -36,7 +36,7 @@ awaitable<Result<void>> FileLocks::wait_for_giving_up(Ino ino, LockOwner owner, 
     // A program that waits for its lock waits on; another gets an error, as if the arc had not answered.
     if (!interruption && core_.runtime().now() >= until)
       co_return Error{Errc::unavailable, fmt::format("inode {:x}: an earlier lock on it cannot be released yet", ino)};
-    co_await core_.runtime().sleep(kGivingUpPoll);
+    co_await given_up_.wait_for(core_.runtime(), kGivingUpPoll);
   }
   co_return Result<void>();
 }
@@ -192,9 +192,9 @@ awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::
 awaitable<Result<void>> FileLocks::give_up(std::shared_ptr<InodeState> inode, LockOwner owner) {
   if (owner == kKeeper) co_return co_await hand_over(inode);
   if (!inode->locks.may_have(owner)) co_return Result<void>();
+  const GivingUp under_way(*this, inode->ino, owner);
   CO_TRY(const bool was_kept, co_await unlock_here(inode, whole_file(inode->ino, owner).lock()));
   if (was_kept) co_return Result<void>();
-  const GivingUp under_way(*this, inode->ino, owner);
   const auto session = core_.session.number();
   co_await mappings_.write_back(inode->ino);
   if (!inode->writing.unsent().empty()) CO_TRY_VOID(co_await writes_.commit(inode));
@@ -224,16 +224,22 @@ awaitable<void> FileLocks::closed_by(std::shared_ptr<InodeState> inode, std::uin
   if (!co_await give_up(inode, owner)) core_.tasks.spawn("give up a lock", give_up_later(inode, owner));
 }
 
-awaitable<void> FileLocks::closed(std::shared_ptr<OpenFile> file) {
-  auto inode = file->inode;
-  for (auto owner : inode->locks.closed(file.get()))
+FileLocks::Closing FileLocks::begin_close(const OpenFile& file) {
+  Closing closing;
+  for (const auto owner : file.inode->locks.closed(&file))
+    closing[owner] = std::make_shared<GivingUp>(*this, file.inode->ino, owner);
+  return closing;
+}
+
+awaitable<void> FileLocks::closed(std::shared_ptr<InodeState> inode, Closing closing) {
+  for (const auto& [owner, mark] : closing)
     if (!co_await give_up(inode, owner)) core_.tasks.spawn("give up a lock", give_up_later(inode, owner));
 }
 
 awaitable<void> FileLocks::abandon(std::shared_ptr<OpenFile> file, LockOwner owner) {
   // The close has forgotten the owner, but the arc may have heard of that before it granted the lock.
   Asking(file->inode, owner, file.get()).answered(Errc::ok);
-  co_await closed(std::move(file));
+  co_await closed(file->inode, begin_close(*file));
 }
 
 // ---- Asking ----

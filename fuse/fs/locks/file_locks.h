@@ -45,7 +45,10 @@ class FileLocks {
   awaitable<void> closed_by(std::shared_ptr<InodeState> inode, std::uint64_t owner);
   /// The last descriptor of an open file description is closed, and with it go its own locks: those of flock(2), and
   /// of F_OFD_SETLK, which the kernel does not tell from others. (A process has given its own up when it closed.)
-  awaitable<void> closed(std::shared_ptr<OpenFile> file);
+  /// The kernel may give the next description the same owner, whose locks wait for as long as the result lives.
+  using Closing = std::map<LockOwner, std::shared_ptr<void>>;
+  Closing begin_close(const OpenFile& file);
+  awaitable<void> closed(std::shared_ptr<InodeState> inode, Closing closing);
   /// The owner was granted a lock after its program was killed and its handle closed.
   awaitable<void> abandon(std::shared_ptr<OpenFile> file, LockOwner owner);
 
@@ -116,6 +119,7 @@ class FileLocks {
   std::map<WaitKey, std::shared_ptr<Wait>> interrupted_;
   std::set<Ino> handing_over_;                          ///< In the background.
   std::map<std::pair<Ino, LockOwner>, int> giving_up_;  ///< Under way, or tried again until a node answers.
+  Signal given_up_;
 };
 
 }  // namespace chordfs::fs

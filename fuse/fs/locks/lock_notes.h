@@ -23,6 +23,7 @@ class FileLocks::GivingUp {
   GivingUp(const GivingUp&) = delete;
   ~GivingUp() {
     if (--locks_.giving_up_[key_] == 0) locks_.giving_up_.erase(key_);
+    locks_.given_up_.notify_all();
   }
 
  private:

@@ -295,6 +295,24 @@ def a_lock_file_passes_a_mapping_of_another_file_on():
                     lock(guard, fcntl.LOCK_UN)
 
 
+def the_close_of_a_description_leaves_the_lock_of_the_next():
+    def lock(file, command):
+        fcntl.fcntl(file, command, struct.pack("hhqqi", fcntl.F_WRLCK, 0, 0, 0, 0))
+
+    for number in range(10):
+        os.mkdir(f"{MOUNTS[0]}/reopened{number}")
+        here, there = (f"{mount}/reopened{number}/state" for mount in MOUNTS[:2])
+        with open(here, "wb", buffering=0) as first:
+            lock(first, fcntl.F_OFD_SETLKW)
+            first.write(b"x")
+        # The kernel uses the same address, which is the lock's owner.
+        with open(here, "r+b") as second:
+            lock(second, fcntl.F_OFD_SETLKW)
+            with open(there, "r+b") as other, contextlib.suppress(BlockingIOError):
+                lock(other, fcntl.F_OFD_SETLK)
+                raise AssertionError("both hosts hold the lock")
+
+
 def a_lock_holder_reads_up_to_the_end_that_the_last_one_left():
     """Each holder adds or removes one byte, while the other mounts open the file and ask for the lock."""
     barrier, first = multiprocessing.Barrier(len(MOUNTS), timeout=120), b"x" * 10
@@ -355,6 +373,6 @@ for test in (a_lookup_does_not_hide_the_end_from_an_open_file, a_mapped_write_do
              a_reader_does_not_zero_a_write_after_a_truncation,
              readers_never_see_half_a_transaction, locked_updates_are_not_lost,
              each_kind_of_lock_excludes_and_passes_a_mapping_on, a_lock_file_passes_a_mapping_of_another_file_on,
-             a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
+             the_close_of_a_description_leaves_the_lock_of_the_next, a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
     test()
     print(test.__name__.replace("_", " "), flush=True)
