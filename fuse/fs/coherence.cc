@@ -326,8 +326,13 @@ awaitable<void> Coherence::give_back_inode(Ino ino, bool writing) {
   if (core_.tasks.stopping()) co_return co_await core_.drop_pages(ino);
   const OneShot<bool> dropped;
   core_.tasks.spawn("drop pages for a recall", drop_recalled(ino, dropped));
-  for (auto wait = MappedWrites::kStuckAfter; !co_await dropped.wait_for(core_.runtime(), wait); wait = kLapseEvery)
-    if (core_.mapped.is_stuck()) break;
+  const auto stuck_at = core_.runtime().now() + MappedWrites::kStuckAfter;
+  while (!co_await dropped.wait_for(core_.runtime(), MappedWrites::kDropStalledAfter)) {
+    // A truncation holds up the drop of dirty pages, and may itself wait for the mount that asks.
+    const bool is_truncating = core_.mapped.is_truncating(ino);
+    if (is_truncating && inode->locks.is_mapped()) break;
+    if (core_.runtime().now() >= stuck_at && (is_truncating || core_.mapped.is_stuck())) break;
+  }
 }
 
 awaitable<void> Coherence::drop_recalled(Ino ino, OneShot<bool> dropped) {

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "fuse/fs/ino.h"
+#include "proto/base/at_end.h"
 #include "proto/base/task.h"
 
 namespace chordfs::fs {
@@ -42,6 +43,11 @@ class MappedWrites {
   bool has_stalled_drop() const { return !drops_.empty() && runtime_.now() >= *drops_.begin() + kDropStalledAfter; }
   /// Returns true if that has not helped, so that only the answer to a recall can end the deadlock.
   bool is_stuck() const { return !writes_.empty() && runtime_.now() >= moved_at_ + kStuckAfter; }
+  bool is_truncating(Ino ino) const { return truncations_.contains(ino); }
+  /// The kernel writes no page of a file back while it waits for its truncation, which lasts as long as the result.
+  [[nodiscard]] auto truncating(Ino ino) {
+    return AtEnd([this, entry = truncations_.insert(ino)] { truncations_.erase(entry); });
+  }
 
   static constexpr Duration kDropStalledAfter = 400ms, kStuckAfter = 5s;
 
@@ -52,6 +58,7 @@ class MappedWrites {
   Time moved_at_{};
   Signal ended_;
   std::multiset<Time> drops_;
+  std::multiset<Ino> truncations_;
 };
 
 }  // namespace chordfs::fs

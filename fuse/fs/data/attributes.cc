@@ -214,6 +214,7 @@ awaitable<Result<wire::Attr>> Attributes::set(Ino ino, SetAttributes set, CallNu
   if (set.size && *set.size > kFileBytesMax) co_return Error{Errc::file_too_large, "the size exceeds 2^63 bytes"};
 
   if (core_.abandoned.contains(call)) co_return withdrawn();
+  const auto truncating = core_.mapped.truncating(set.size ? ino : 0);
   const auto epoch = core_.errors.epoch();
   auto inode = core_.inodes.find(ino);
   if (inode && writes_.set(inode, step)) co_return inode->writing.shown(inode->attr);
