@@ -19,6 +19,10 @@ bool SystemCall::is_rename() const {
   return number == SYS_renameat || number == SYS_renameat2;
 }
 
+bool SystemCall::is_ftruncate() const {
+  return number == SYS_ftruncate;
+}
+
 bool SystemCall::sets_ofd_lock() const {
   return number == SYS_fcntl && arguments[1] == F_OFD_SETLK;
 }

@@ -15,6 +15,7 @@ struct SystemCall {
   std::array<std::uint64_t, 3> arguments{};  ///< These are the first ones.
 
   bool is_rename() const;
+  bool is_ftruncate() const;
   bool sets_ofd_lock() const;
 };
 

@@ -101,10 +101,6 @@ struct stat stat_of(const wire::Attr& attr, ShownAs as) {
   return out;
 }
 
-double attribute_timeout(Duration ttl) {
-  return std::max(kAttributeTimeoutSeconds, std::chrono::duration<double>(ttl).count());
-}
-
 fuse_entry_param entry_of(const wire::Attr& attr, Duration ttl, ShownAs as) {
   fuse_entry_param entry{};
   entry.ino = as.node != 0 ? as.node : attr.ino();
@@ -114,7 +110,7 @@ fuse_entry_param entry_of(const wire::Attr& attr, Duration ttl, ShownAs as) {
   entry.generation = entry.ino == kRootIno ? 0 : generation_of(attr);
   entry.attr = stat_of(attr, as);
   entry.entry_timeout = std::chrono::duration<double>(ttl).count();
-  entry.attr_timeout = as.is_open ? entry.entry_timeout : attribute_timeout(ttl);
+  entry.attr_timeout = as.is_open ? entry.entry_timeout : std::max(kAttributeTimeoutSeconds, entry.entry_timeout);
   return entry;
 }
 

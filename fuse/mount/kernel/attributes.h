@@ -12,12 +12,6 @@
 
 namespace chordfs::mount {
 
-/// In seconds, how long the kernel may answer from memory: names and attributes for `ttl`;
-/// each path walk asks for all other names. Attributes for one tick of the
-/// kernel's clock at least (a millisecond, rounded up): what came with a name is still good when the same system call
-/// wants it. So fstat(2) of a directory that is not leased may show what was so one tick ago; stat(2) of a path never
-/// does, and files are asked for each time.
-double attribute_timeout(Duration ttl);
 /// Inode numbers are never reused, so one generation does.
 inline constexpr std::uint64_t kGeneration = 1;
 inline std::uint64_t generation_of(const wire::Attr& attr) {
@@ -40,6 +34,9 @@ struct ShownAs {
 };
 
 struct stat stat_of(const wire::Attr& attr, ShownAs as = {});
+/// The kernel may keep the name and its attributes for `ttl`. It keeps the attributes for one tick of its clock at
+/// least, because the same system call needs them. So only fstat(2) of a directory, just after a lookup, can be a tick
+/// behind.
 fuse_entry_param entry_of(const wire::Attr& attr, Duration ttl = {}, ShownAs as = {});
 
 /// From the `to_set` bits of a SETATTR. ctime is left out: the ring sets it.

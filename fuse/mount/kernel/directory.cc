@@ -77,7 +77,9 @@ awaitable<Result<std::string>> Directory::read(Listing listing, std::uint64_t co
   // A smaller size must reach the kernel under the inode's lock (page_cache/kernel_sizes.h), and the attributes of an
   // open file must not outlast a recall (ShownAs).
   for (auto& entry : page_)
-    if (listing == Listing::attributes && files_.open_state(entry.ino)) entry.attr.reset();
+    if (listing == Listing::attributes && entry.attr &&
+        (files_.open_state(entry.ino) || (needs_lookup_ && needs_lookup_(entry))))
+      entry.attr.reset();
   const auto ttl = [&](const DirectoryEntry& entry) {
     return listing == Listing::attributes && entry.attr ? files_.entry_timeout(*entry.attr, ino_, entry.name)
                                                         : Duration();

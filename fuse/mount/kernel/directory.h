@@ -40,7 +40,10 @@ class EntryBuffer {
 class Directory {
  public:
   /// `top` is the top of the mount, whose ".." is itself.
-  Directory(FileSystem& files, Ino ino, Ino top = kRootIno) : files_(files), ino_(ino), top_(top) {}
+  /// An entry for which `needs_lookup` returns true is listed without its attributes.
+  Directory(FileSystem& files, Ino ino, Ino top = kRootIno,
+            std::function<bool(const DirectoryEntry&)> needs_lookup = {})
+      : files_(files), ino_(ino), top_(top), needs_lookup_(std::move(needs_lookup)) {}
 
   Ino ino() const { return ino_; }
   /// The entries after `cookie`, as many as fit into `bytes_max`; empty at the end. `looked_up`: those that were listed
@@ -55,6 +58,7 @@ class Directory {
 
   FileSystem& files_;
   Ino ino_, top_;
+  std::function<bool(const DirectoryEntry&)> needs_lookup_;
   std::vector<DirectoryEntry> page_;  ///< Names only: see read_page().
   std::uint64_t page_after_ = 0;      ///< The cookie that the page was asked for with.
   bool page_valid_ = false;

@@ -83,7 +83,7 @@ void Request::attributes(const Result<wire::Attr>& attr, Duration ttl, ShownAs a
   if (!attr) return fail(attr.error());
   auto stat = stat_of(*attr, as);
   // Who asks for a file's attributes has it open, and others may write it.
-  const auto timeout = attr->type() == wire::FILE_REGULAR ? 0 : attribute_timeout(ttl);
+  const auto timeout = attr->type() == wire::FILE_REGULAR ? 0 : std::chrono::duration<double>(ttl).count();
   if (statx_device_ < 0) return (void)fuse_reply_attr(take(), &stat, timeout);
   reply_statx(statx_device_, number_, stat, attr->born(), timeout);
   fuse_reply_none(take());

@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <functional>
 
+#include "fuse/mount/caller/system_call.h"
 #include "fuse/mount/serve/operations.h"
 #include "fuse/mount/serve/work.h"
 #include "proto/base/at_end.h"
@@ -144,6 +145,8 @@ awaitable<void> Operations::write_back(Request request, Ino ino, Handle handle, 
 awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info, std::uint64_t offset, Bytes bytes) {
   if (info.writepage) co_return co_await write_back(std::move(request), ino, info.fh, offset, std::move(bytes));
   const auto writing = sizes_.writing(ino);
+  bool has_succeeded = false;
+  const auto may_fail = failed_writes_.writing(info.fh, has_succeeded);
   auto size = bytes.size();
   const bool past_pages = past_pages_.contains(info.fh), is_buffered = !past_pages && !(info.flags & O_DIRECT);
   auto locked = is_buffered ? invalidator_.writing(ino, offset, size, false) : Invalidator::Locked();
@@ -186,7 +189,19 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   if (!done) co_return request.fail(done.error());
   co_await invalidator_.settle(ino);
   sizes_.note_write(ino, offset + size);
+  has_succeeded = true;
   reply_written(request, size);
+}
+
+awaitable<Result<void>> Operations::check_truncation(const Request& request, Ino ino, Handle handle,
+                                                     std::uint64_t size) {
+  if (!failed_writes_.take(handle)) co_return Result<void>();
+  if (const auto call = system_call_of(request.process()); call && call->is_ftruncate()) co_return Result<void>();
+  CO_TRY(const auto attr, co_await files_.get_attributes(ino));
+  const auto file = files_.open_state(ino);
+  if (attr.size() == size || (file && !file->has_changed)) co_return Result<void>();
+  // The kernel ignores this error. A program that /proc does not show can repeat its call.
+  co_return Error{Errc::io_error, "a file that other mounts have changed is not truncated after a failed write"};
 }
 
 awaitable<void> Operations::finish_write(Request request, Ino ino, std::size_t size) {

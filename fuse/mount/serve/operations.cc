@@ -51,6 +51,15 @@ awaitable<void> Operations::lookup_alias(Request request, Ino ino) {
   request.entry(attr);
 }
 
+bool Operations::may_keep_old_acl(const wire::Attr& attr, Ino dir, const std::string& name) {
+  if (name == "." || name == ".." || !inodes_.refers_to(attr.ino())) return false;
+  // The kernel may have dropped the dentry of one hard link without a word.
+  const bool has_other_names = attr.type() != wire::FILE_DIRECTORY && attr.nlink() > 1;
+  if (!has_other_names && inodes_.at({dir, name}) == attr.ino()) return false;
+  const auto* forgotten = acls_forgotten_.find(attr.ino());
+  return forgotten == nullptr || *forgotten != attr.ctime();
+}
+
 awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   if (auto& aliases = sizes_.aliases(); aliases.is_alias(name))
     co_return co_await lookup_alias(std::move(request), aliases.take(name));
@@ -68,6 +77,10 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   // A directory that was moved out of the subtree must not lead to the ring's root, whose number is the top's node ID.
   if (attr->ino() == kRootIno && subtree_.top() != kRootIno) co_return request.finish(ESTALE);
   if (sizes_.may_be_too_large(attr->ino())) co_await sizes_.lower_for_entry(*attr, thread);
+  if (may_keep_old_acl(*attr, dir, name)) {
+    invalidator_.forget_attributes(attr->ino());
+    acls_forgotten_.put(attr->ino(), attr->ctime());
+  }
   if (request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
     const auto answer = co_await moved_names_.check(*attr, {dir, name}, thread);
     if (answer == MovedNames::Answer::absent) co_return request.finish(ENOENT);
@@ -105,6 +118,9 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
 awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttributes set, Handle handle) {
   if (handle != 0)
     if (auto usable = co_await files_.check_usable(handle); !usable) co_return request.fail(usable.error());
+  if (set.size && handle != 0)
+    if (auto may = co_await check_truncation(request, ino, handle, *set.size); !may)
+      co_return request.fail(may.error());
   if (set.size && handle == 0)
     if (!co_await check_access(request, ino, W_OK)) co_return;
   if (set.size) direct_reads_.truncated(ino);
@@ -428,6 +444,7 @@ awaitable<void> Operations::release_handle(Ino ino, Handle handle) {
   past_pages_.erase(handle);
   synchronous_.erase(handle);
   rests_.erase(handle);
+  failed_writes_.released(handle);
   twins_.released(ino, handle);
   co_await files_.release(handle);
   const auto file = files_.open_state(ino);
@@ -451,7 +468,10 @@ awaitable<void> Operations::read_directory(Request request, Ino ino, Handle hand
                                            std::uint64_t cookie, std::size_t bytes_max) {
   // A listing goes on from its cookie alone, also one that an earlier server has begun.
   auto& known = directories_[handle];
-  if (!known) known = std::make_shared<Directory>(files_, ino, subtree_.top());
+  if (!known)
+    known = std::make_shared<Directory>(files_, ino, subtree_.top(), [this, ino](const DirectoryEntry& entry) {
+      return may_keep_old_acl(*entry.attr, ino, entry.name);
+    });
   auto directory = known;  // The kernel may release it meanwhile.
   // The kernel wants attributes with the first page, and with others only if it may believe names for a time.
   const bool looked_up = looked_up_in_.erase(directory->ino()) > 0;

@@ -19,6 +19,7 @@
 #include "fuse/mount/kernel/subtree.h"
 #include "fuse/mount/page_cache/direct_reads.h"
 #include "fuse/mount/page_cache/direct_writes.h"
+#include "fuse/mount/page_cache/failed_writes.h"
 #include "fuse/mount/page_cache/invalidator.h"
 #include "fuse/mount/page_cache/kernel_sizes.h"
 #include "fuse/mount/page_cache/page_twins.h"
@@ -165,6 +166,10 @@ class Operations {
   /// Returns the caller's user, perhaps as it was a moment ago. No permission may rest on that.
   uid_t recent_uid(const Request& request);
   awaitable<void> lookup_alias(Request request, Ino ino);
+  /// The kernel keeps an inode's cached ACL when it learns another name for it, and takes its attributes for fresh.
+  bool may_keep_old_acl(const wire::Attr& attr, Ino dir, const std::string& name);
+  /// Fails if the kernel may be truncating a file after a failed write, and other mounts have changed its size.
+  awaitable<Result<void>> check_truncation(const Request& request, Ino ino, Handle handle, std::uint64_t size);
   void fail_lookup(Request& request, const KernelInodes::KnownName& name, const Error& error);
   awaitable<void> write_back(Request request, Ino ino, Handle handle, std::uint64_t offset, Bytes pages);
 
@@ -186,6 +191,9 @@ class Operations {
   DirectReads direct_reads_{files_.client().runtime()};
   KernelSizes sizes_;
   DirectWrites direct_writes_;
+  FailedWrites failed_writes_{files_.client().runtime()};
+  /// The kernel has forgotten the ACLs of these inodes since they had this ctime.
+  Lru<Ino, std::int64_t> acls_forgotten_{kThreadsMax};
   StalledReadAhead stalled_reads_{files_.client().runtime(), kBackgroundMax / 2,
                                   [this] { return files_.client().has_outage(); }};
   Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.

@@ -10,6 +10,25 @@ mount_ring other a
 one=$(at one) other=$(at other)
 python3 "$here/coherence/across_mounts.py" "$one" "$other"
 
+if [ "$(id -u)" -eq 0 ]; then
+  step "a removed ACL entry is not remembered under a new name"
+  chmod 755 "$work" "$work/mnt"
+  as_user() { setpriv --reuid 1234 --regid 1234 --clear-groups "$@"; }
+  for way in lookup listing; do
+    mkdir -p "$one/$way/old"
+    touch "$one/$way/old/file"
+    chmod 700 "$one/$way/old"
+    setfacl -m u:1234:rx,u:99:rx "$one/$way/old"
+    as_user cat "$other/$way/old/file"
+    setfacl -x u:1234 "$one/$way/old"
+    mv "$one/$way"/{old,new}
+    # A lookup this soon after the rename would be repeated, which refreshes the ACL.
+    sleep 1.5
+    [ $way = lookup ] || ls "$other/$way" >/dev/null
+    fails_saying 'Permission denied' as_user cat "$other/$way/new/file"
+  done
+fi
+
 step "a restored hard link leads into a delegated directory"
 mkdir -p "$one/top/store" "$one/top/project"
 echo first >"$one/top/store/file"

@@ -96,6 +96,26 @@ cmp "$m/mapped/file" "$(at two)/mapped/file" || fail "the writer's mount shows p
 rm -r "$m/mapped"
 step "mapped pages beyond a quota are reported, and leave the page cache"
 
+mkdir "$m/parts"
+chordfs quota set /parts --size 2M
+python3 - "$m/parts/file" "$(at two)/parts/file" <<'END' || fail "a refused direct write"
+import errno, mmap, os, sys
+from errors import error_of
+MIB = 1 << 20
+late = os.open(sys.argv[2], os.O_RDWR | os.O_CREAT | os.O_DIRECT)
+with open(sys.argv[1], "r+b", 0) as first:
+    first.write(b"x" * 2 * MIB)
+    os.fsync(first.fileno())
+assert error_of(os.pwrite, late, mmap.mmap(-1, MIB), 2 * MIB) == errno.EDQUOT
+assert os.path.getsize(sys.argv[1]) == 2 * MIB, "the kernel has cut the file to its cached size"
+plain = os.open(sys.argv[2], os.O_WRONLY)
+assert error_of(os.pwrite, plain, b"x" * MIB, 2 * MIB) == errno.EDQUOT
+os.ftruncate(plain, MIB)
+assert os.path.getsize(sys.argv[1]) == MIB
+END
+rm -r "$m/parts"
+step "a refused direct write leaves what another host has written"
+
 kill_all_nodes
 for name in a b c; do launch_node $name; done
 for name in a b c; do node_serves $name; done

@@ -1,0 +1,45 @@
+#pragma once
+// When a direct or asynchronous write beyond the end of a file fails, the kernel truncates the file to the size that it
+// has cached (fuse_direct_IO). That would destroy what other hosts have written since. The request looks like that of
+// ftruncate(2), so FailedWrites remembers after which writes it may come.
+//
+// Owner: Operations. Thread: the Runtime's.
+
+#include <map>
+#include <set>
+
+#include "fuse/fs/ino.h"
+#include "proto/base/at_end.h"
+#include "proto/base/runtime.h"
+
+namespace chordfs::mount {
+
+class FailedWrites {
+ public:
+  explicit FailedWrites(Runtime& runtime) : runtime_(runtime) {}
+
+  /// A write lasts as long as the result. It has failed unless `has_succeeded` is true by then.
+  [[nodiscard]] auto writing(Handle handle, const bool& has_succeeded) {
+    return AtEnd([this, handle, &has_succeeded, entry = writing_.insert(handle)] {
+      writing_.erase(entry);
+      if (!has_succeeded) failed_at_[handle] = runtime_.now();
+    });
+  }
+  /// Returns true if a truncation through this handle may be the kernel's. That comes once for a failure.
+  bool take(Handle handle) {
+    const auto failed = failed_at_.extract(handle);
+    // A write that a signal has ended is still served.
+    return writing_.contains(handle) || (failed && runtime_.now() < failed.mapped() + kTruncatedWithin);
+  }
+  void released(Handle handle) { failed_at_.erase(handle); }
+
+ private:
+  /// The kernel first waits for the other parts of the write.
+  static constexpr Duration kTruncatedWithin = 10min;
+
+  Runtime& runtime_;
+  std::multiset<Handle> writing_;
+  std::map<Handle, Time> failed_at_;
+};
+
+}  // namespace chordfs::mount
