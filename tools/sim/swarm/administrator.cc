@@ -12,6 +12,7 @@
 #include "proto/overview/recovery.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/wire/posix/amount.h"
+#include "proto/wire/posix/inode_flags.h"
 #include "tools/sim/load/books.h"
 #include "tools/sim/swarm/audit.h"
 
