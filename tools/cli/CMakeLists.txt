@@ -34,7 +34,7 @@ chordfs_library(chordfs_cli_classes
 
 chordfs_library(chordfs_cli_volumes
   SOURCES volumes/child_call.cc volumes/volume_layout.cc volumes/volume_plugin.cc volumes/volume_protocol.cc
-    volumes/volume_store.cc
+    volumes/removal_check.cc volumes/volume_store.cc
   DEPENDS chordfs_cli_frame PkgConfig::SYSTEMD)
 
 chordfs_library(chordfs_cli_mirror

@@ -2,8 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <linux/fs.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -26,6 +24,7 @@
 #include "tools/cli/frame/where.h"
 #include "tools/cli/output/text.h"
 #include "tools/cli/volumes/child_call.h"
+#include "tools/cli/volumes/removal_check.h"
 
 namespace chordfs::cli {
 namespace {
@@ -260,41 +259,6 @@ Result<void> VolumeStore::check_unused(const std::string& name) const {
   }
   if (failed && failed != std::errc::no_such_file_or_directory) return failure_at(uses_of(name), failed);
   return {};
-}
-
-/// A directory's list of snapshots is not among its entries, unlike an ordinary directory of that name.
-static bool has_snapshots(const std::filesystem::path& dir) {
-  std::error_code failed;
-  if (!std::filesystem::exists(dir / kSnapshotsName, failed) || std::filesystem::is_empty(dir / kSnapshotsName, failed))
-    return false;
-  for (std::filesystem::directory_iterator one(dir, failed), end; !failed && one != end; one.increment(failed))
-    if (one->path().filename() == kSnapshotsName) return false;
-  return true;
-}
-
-/// A removal that stops half-way would leave the volume with some of its files.
-static Result<void> check_removable(const std::string& name, const std::filesystem::path& top) {
-  const auto check = [&](const std::filesystem::path& path) -> Result<void> {
-    struct stat status{};
-    if (::lstat(path.c_str(), &status) != 0) return failure_at(path);
-    if (!S_ISDIR(status.st_mode) && !S_ISREG(status.st_mode)) return {};
-    const Descriptor file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
-    if (long flags = 0; file.valid() && ::ioctl(file.number(), FS_IOC_GETFLAGS, &flags) == 0 &&
-                        (flags & (FS_IMMUTABLE_FL | FS_APPEND_FL)) != 0)
-      return {Errc::not_permitted, fmt::format("volume {} cannot be removed, because {} is immutable or append-only: "
-                                               "run chattr -ia on it first",
-                                               name, shell_word(path.string()))};
-    if (!S_ISDIR(status.st_mode) || !has_snapshots(path)) return {};
-    return {Errc::not_empty,
-            fmt::format("volume {} has snapshots, so it cannot be removed: see `chordfs snapshot ls {}`", name,
-                        shell_word(path.string()))};
-  };
-  TRY_VOID(check(top));
-  std::error_code failed;
-  for (std::filesystem::recursive_directory_iterator one(top, failed), end; !failed && one != end;
-       one.increment(failed))
-    TRY_VOID(check(one->path()));
-  return failed ? failure_at(top, failed) : Result<void>();
 }
 
 Result<void> VolumeStore::remove(const std::string& name) const {
