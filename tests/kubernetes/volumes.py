@@ -107,6 +107,17 @@ def a_deleted_volume_refuses_writes():
     unpublish()
 
 
+def a_snapshot_of_the_command_outlasts_its_volume():
+    volume, handle = create("nightly").volume_id, "/k8s/nightly/.snapshots/monday"
+    (VOLUMES / "nightly/table").write_text("rows")
+    chordfs("snapshot", "/k8s/nightly", "monday")
+    controller("DeleteVolume", volume_id=volume)
+    create("from-nightly", volume_content_source={"snapshot": {"snapshot_id": handle}})
+    assert (VOLUMES / "from-nightly/table").read_text() == "rows"
+    controller("DeleteSnapshot", snapshot_id=handle)
+    assert "monday" not in chordfs("snapshot", "ls")
+
+
 def a_removed_snapshot_is_abnormal():
     (TOP / "maps").mkdir()
     (TOP / "maps/file").write_text("mapped")
@@ -287,6 +298,7 @@ def ids_follow_promoted_mirrors_only():
 
 STEPS = (a_deleted_volume_refuses_writes, a_full_volume_is_copied_at_its_size, a_snapshot_keeps_its_size,
          a_snapshot_with_links_from_outside_fits_its_size, a_removed_snapshot_is_abnormal,
+         a_snapshot_of_the_command_outlasts_its_volume,
          any_writing_access_mode_counts, selinux_options_are_accepted, manifests_bind_the_volumes_again,
          ids_follow_promoted_mirrors_only)
 mounter = Role("mounter", "--state", HOST / "state")

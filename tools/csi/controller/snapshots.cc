@@ -93,6 +93,21 @@ awaitable<Result<void>> record_size(VolumeDirectory& directory, wire::Snapshot s
   co_return co_await directory.replace_record(kSnapshotRecords, snapshot.name(), *std::move(record));
 }
 
+/// A deleted volume stays for as long as it has snapshots. Of several with one name, the latest snapshot counts.
+awaitable<Result<std::optional<wire::Snapshot>>> snapshot_of_deleted(VolumeDirectory& directory, SnapshotId id) {
+  std::optional<wire::Snapshot> latest;
+  const std::string volume(cli::base_name(id.volume.path));
+  CO_TRY(const auto deleted, co_await cli::look_at(directory.files(), {directory.ino(), cli::kDeletedVolumes}));
+  if (!deleted || id.volume.path != cli::joined(directory.path(), volume)) co_return latest;
+  CO_TRY(const auto entries, co_await cli::read_entries(directory.files(), deleted->ino()));
+  for (const auto& [name, attr] : entries) {
+    if (name != cli::deleted_name(volume, attr.ino())) continue;
+    CO_TRY(auto found, co_await find_snapshot(directory.client(), attr.ino(), id.name));
+    if (found && (!latest || found->at() > latest->at())) latest = std::move(found);
+  }
+  co_return latest;
+}
+
 Error still_being_taken(const std::string& name) {
   return {Errc::busy, fmt::format("snapshot {} is still being taken", name)};
 }
@@ -107,12 +122,15 @@ awaitable<Result<wire::Snapshot>> locate_snapshot(VolumeDirectory& directory, Sn
                                 id.path(), id.volume.ring)};
   }
   CO_TRY(const auto record, co_await directory.read_record(kSnapshotRecords, id.name));
-  Ino dir = record && record->source() == id.volume.path ? record->source_ino() : 0;
-  if (dir == 0) {
-    CO_TRY(const auto volume, co_await directory.resolve(id.volume.path));
-    dir = volume.ino();
+  std::optional<wire::Snapshot> found;
+  if (record && record->source() == id.volume.path) {
+    CO_TRY(found, co_await find_snapshot(directory.client(), record->source_ino(), id.name));
+  } else if (const auto volume = co_await directory.resolve(id.volume.path); volume.code() == Errc::not_found) {
+    CO_TRY(found, co_await snapshot_of_deleted(directory, id));
+  } else {
+    CO_TRY_VOID(volume);
+    CO_TRY(found, co_await find_snapshot(directory.client(), volume->ino(), id.name));
   }
-  CO_TRY(auto found, co_await find_snapshot(directory.client(), dir, id.name));
   if (!found)
     co_return Error{Errc::not_found, fmt::format("the ring has no snapshot {}: see chordfs snapshot ls", id.path())};
   co_return *std::move(found);

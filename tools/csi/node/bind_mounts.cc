@@ -152,13 +152,6 @@ Result<void> flush(const std::string& directory) {
   return {};
 }
 
-/// The mount answers stat(2) of a removed snapshot from its cache, but not a listing.
-static bool is_stale(const std::string& directory) {
-  std::error_code failed;
-  const std::filesystem::directory_iterator first(directory, failed);
-  return failed.value() == ESTALE;
-}
-
 Result<struct statvfs> volume_usage(const std::string& target) {
   const auto bound = mount_on(target);
   const auto table = read_mount_table();
@@ -167,8 +160,8 @@ Result<struct statvfs> volume_usage(const std::string& target) {
   auto found = on_mount<struct statvfs>("the volume", [&](struct statvfs& usage) {
     struct stat status{};
     if (::stat(target.c_str(), &status) != 0 || ::statvfs(target.c_str(), &usage) != 0) return errno;
-    const bool is_gone = status.st_nlink == 0 || is_stale(target) ||
-                         (source != table.end() && is_deleted(*source, directory_of(*bound), status.st_ino));
+    const bool is_gone =
+        status.st_nlink == 0 || (source != table.end() && is_deleted(*source, directory_of(*bound), status.st_ino));
     return is_gone ? ENOENT : 0;
   });
   if (found.code() != Errc::not_found) return found;

@@ -160,9 +160,9 @@ void MountStore::maintain(Mount& mount, Lock& lock) {
   }
   const bool is_idle = is_served() && mount.uses == 0 && !has_bind_mounts(mount.point);
   if (!std::exchange(mount.was_idle, is_idle) || !is_idle) return;
-  // In an outage an unmount would lose what deleted pods have written.
-  if (unlocked([&] { return flush(mount.point); }).code() == Errc::unavailable || !is_served() || !mount.was_idle)
-    return;
+  // In an outage an unmount would lose what deleted pods have written. A short timeout makes that EIO.
+  const auto flushed = unlocked([&] { return flush(mount.point); }).code();
+  if (flushed == Errc::unavailable || flushed == Errc::io_error || !is_served() || !mount.was_idle) return;
   mount.state = Mount::State::unmounting;
   mount.descriptors.clear();
   mounter_.send(MountMessage::UNMOUNT, mount.message);
