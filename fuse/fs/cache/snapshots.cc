@@ -155,7 +155,8 @@ Result<wire::QueryAnswer> Snapshots::shown(const What& about, wire::QueryAnswer 
 
 std::optional<Result<wire::QueryAnswer>> Snapshots::known(Ino ino, const wire::Query& query) {
   const auto about = numbers_.at(ino).what;
-  if (about.snapshot == 0) return std::nullopt;
+  const auto* confirmed = confirmed_.find(about.snapshot);
+  if (confirmed == nullptr || client_.runtime().now() >= *confirmed + kSnapshotBelievedFor) return std::nullopt;
   const auto* answer = answers_.find(query_at(query, about.ino, about.cut).SerializeAsString());
   return answer ? std::optional(shown(about, *answer)) : std::nullopt;
 }
@@ -212,7 +213,10 @@ awaitable<Result<wire::QueryAnswer>> Snapshots::ask_arc(What about, wire::Query 
     answer = co_await client_.look(client_.arc_of_ino(about.ino), std::move(sent));
   }
   if (!answer) co_return answer;
-  if (answer->error() == 0 || static_cast<Errc>(answer->error()) == Errc::not_found) remember(about, query, *answer);
+  if (answer->error() == 0 || static_cast<Errc>(answer->error()) == Errc::not_found) {
+    confirmed_.put(about.snapshot, client_.runtime().now());
+    remember(about, query, *answer);
+  }
   co_return shown(about, *std::move(answer));
 }
 

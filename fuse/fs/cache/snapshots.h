@@ -2,7 +2,7 @@
 // Snapshots: shows DIR/.snapshots and all below it. To programs an inode of a snapshot is another one than today's, so
 // it gets a number of its own: a hash of both, in the same arc, and the same on every mount. Questions about such a
 // number come here, and go to the arcs with the real one and the snapshot's cut. The answers never change, so they are
-// remembered without leases.
+// remembered without leases. They serve only while an arc has lately confirmed that the snapshot still exists.
 //
 // A number cannot be turned back, so each is noted, with a memo, for as long as anything refers to it.
 // Owner: Core. Thread: the Runtime's. Errors: bad_handle once the snapshot is removed.
@@ -76,7 +76,8 @@ class Snapshots {
   Memos& memos_;
   boost::unordered_flat_map<Ino, Number> numbers_;
   Lru<std::string, wire::QueryAnswer> answers_;  ///< By the query as it was sent.
-  static constexpr std::size_t kReadersMax = 16;
+  static constexpr std::size_t kReadersMax = 16, kConfirmedMax = 1024;
+  Lru<std::uint64_t, Time> confirmed_{kConfirmedMax};  ///< Arcs have last answered then, by the snapshot's ID.
   Lru<std::uint64_t, std::shared_ptr<DirectoryReader>> readers_{kReadersMax};  ///< By the snapshot's ID.
 };
 
