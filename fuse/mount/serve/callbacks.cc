@@ -17,6 +17,7 @@
 #include "fuse/mount/kernel/attributes.h"
 #include "fuse/mount/restart/replace.h"
 #include "proto/base/process/flush_ioctl.h"
+#include "proto/client/ring_client.h"
 #include "proto/wire/posix/acl.h"
 
 namespace chordfs::mount {
@@ -360,6 +361,8 @@ void ioctl(fuse_req_t request, fuse_ino_t ino, unsigned command, void* argument,
            const void* bytes, size_t size, size_t room) {
   if (command == kReplaceIoctl || command == kProgramIoctl) return replace(request, ino, command);
   if (command == kFlushIoctl) return begin(request, "ioctl", &Operations::flush_journal, ino);
+  if (command == kRingIoctl)
+    return Request(request, "ioctl").ioctl(dynamic_cast<RingClient&>(target_of(request).files.client()).ring().bytes());
   const auto asked = flags_ioctl(command);
   if (!asked) return reject(request, "ioctl", ENOTTY);
   if (const int error = asked->sets && argument ? refusal_of_unchecked_flags(request, command, flags) : 0)

@@ -108,6 +108,10 @@ step "of nodes of two rings those of the named one count"
 # Another ring where the only node of one was: what is mounted shows an error, and not an empty directory.
 mount_ring lonely other
 echo theirs >"$(at lonely)/theirs"
+echo ours >"$(at m)/theirs"
+refuses "paths of two rings" "belongs to another ring" "$bin/chordfs" rm "$(at m)/file" "$(at lonely)/theirs"
+refuses "a path of another ring than the node's" "belongs to another ring" "$bin/chordfs" rm "$(at lonely)/theirs" --via "$(peer a)"
+is "the files of both" "$(cat "$(at m)"/{file,theirs} "$(at lonely)/theirs" | xargs)" "keep ours theirs"
 stop_node other
 sleep 1  # The mount answers from its cache until its lease has run out.
 rm -r "$work/data/other"

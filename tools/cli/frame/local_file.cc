@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -179,6 +180,11 @@ LocalTarget::LocalTarget(std::string path, std::string part, const wire::Attr& s
     : path_(std::move(path)), part_(std::move(part)), source_(source), file_(std::move(file)) {}
 
 Result<LocalTarget> LocalTarget::create(const std::string& path, const wire::Attr& source, Part part) {
+  // The rename at the end would replace a device, or a link such as /dev/stdout.
+  struct stat status{};
+  if (::stat(path.c_str(), &status) == 0 && !S_ISDIR(status.st_mode) &&
+      (!S_ISREG(status.st_mode) || path.starts_with("/dev/std") || path.starts_with("/dev/fd/")))
+    return Error{Errc::invalid, printable(path) + " is not a regular file: redirect the output of chordfs cat to it"};
   auto name = part == Part::none ? path : path + ".part";
   int flags = O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | (part == Part::resumed ? 0 : O_EXCL);
   Descriptor file(::open(name.c_str(), flags, 0600));
@@ -187,8 +193,12 @@ Result<LocalTarget> LocalTarget::create(const std::string& path, const wire::Att
                  printable(name) + " is left from an earlier download: continue it with --resume, or remove it"};
   if (file.number() < 0) return os_error(name, errno);
   LocalTarget target(path, name, source, std::move(file));
-  struct stat status{};
+  const bool is_busy =
+      part != Part::none && flock(target.file_.number(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
   if (fstat(target.file_.number(), &status) != 0) return os_error(name, errno);
+  // The other download may have finished between the open and the lock.
+  if (struct stat named{}; is_busy || lstat(name.c_str(), &named) != 0 || named.st_ino != status.st_ino)
+    return Error{Errc::busy, "another download is writing " + printable(name) + ": wait for it, or end it first"};
   auto there = static_cast<std::uint64_t>(status.st_size);
   if (mtime_of(status) == source.ctime() && there <= source.size())
     target.begins_at_ = target.done_ = there;

@@ -83,6 +83,7 @@ class Run {
   Run(AsioRuntime& runtime, const Shared& shared, const Entrance& entrance)
       : runtime_(runtime),
         name_(shared.name),
+        anchors_(shared.anchors),
         entrance_(entrance),
         signals_(runtime.executor(), SIGINT, SIGTERM, SIGHUP),
         ring_(runtime, entrance.nodes),
@@ -141,6 +142,14 @@ class Run {
       co_return;
     }
     has_connected_ = true;
+    for (const auto& anchor : anchors_) {
+      if (anchor.ring.empty() || anchor.ring == client_.ring().bytes()) continue;
+      result_.set(
+          Error{Errc::invalid, fmt::format("{} belongs to another ring than the node at {}: give paths of one ring "
+                                           "only, and name a running node of it with --via",
+                                           printable(anchor.local), text_of(entrance_.nodes))});
+      co_return;
+    }
     auto result = co_await work(client_, ring_.guard);
     remember_nodes(ring_.keyring, client_.ring(), client_.peers());
     result_.set(std::move(result));
@@ -148,6 +157,7 @@ class Run {
 
   Runtime& runtime_;
   const std::string name_;
+  const std::vector<Anchor> anchors_;
   const Entrance& entrance_;
   bool has_connected_ = false;
   asio::signal_set signals_;
@@ -189,7 +199,8 @@ awaitable<Result<void>> check_anchor(FileSystem& files, Anchor anchor) {
 
 awaitable<Result<int>> start_and_work(FileSystem& files, Undo& undo, const Shared& shared, Opens opens,
                                       const FileWork& work) {
-  for (const auto& anchor : shared.anchors) CO_TRY_VOID(co_await check_anchor(files, anchor));
+  for (const auto& anchor : shared.anchors)
+    if (anchor.ino != 0) CO_TRY_VOID(co_await check_anchor(files, anchor));
   files.client().make_transient();
   if (opens == Opens::files) CO_TRY_VOID(co_await files.start(session_name()));
   co_return co_await work(files, undo);

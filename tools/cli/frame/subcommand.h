@@ -21,7 +21,8 @@ inline constexpr int kDone = 0, kFailed = 1, kNotReachable = 3;
 /// A mount has shown this directory. The ring must have the same one at `path`, or the mount table is out of date.
 struct Anchor {
   std::string local, path;
-  std::uint64_t ino = 0;
+  std::uint64_t ino = 0;  ///< It is 0 in a snapshot, where each mount has numbers of its own.
+  std::string ring = {};  ///< Older mounts do not tell their ring's ID.
 };
 
 /// What a person gave to every subcommand alike.

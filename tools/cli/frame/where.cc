@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <vector>
 
+#include "proto/base/descriptor.h"
 #include "proto/base/process/flush_ioctl.h"
 #include "proto/base/process/mount_table.h"
 #include "proto/base/text/printable.h"
@@ -80,15 +81,16 @@ std::string path_in_ring(const LocalPath& path, const MountEntry& mount) {
 std::optional<Anchor> anchor_of(const LocalPath& path, const MountEntry& mount) {
   const auto directory = last_directory(path);
   const LocalPath in_ring = path_in_ring(directory.path, mount);
-  // Each mount has inode numbers of its own for snapshots.
-  if (!directory.status || std::ranges::count(in_ring, LocalPath(kSnapshotsName)) > 0) return std::nullopt;
-
+  if (!directory.status) return std::nullopt;
+  const bool is_in_snapshot = std::ranges::count(in_ring, LocalPath(kSnapshotsName)) > 0;
+  Anchor anchor{.local = directory.path, .path = in_ring, .ino = is_in_snapshot ? 0 : directory.status->st_ino};
+  const Descriptor file(::open(directory.path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!file.valid()) return anchor;
   // The command is to see what programs have done before it, also in the trash. So the mount has to flush first.
-  if (const int file = ::open(directory.path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); file >= 0) {
-    if (::ioctl(file, kFlushIoctl) != 0 && errno == ENOTTY) ::fsync(file);
-    ::close(file);
-  }
-  return Anchor{.local = directory.path, .path = in_ring, .ino = directory.status->st_ino};
+  if (!is_in_snapshot && ::ioctl(file.number(), kFlushIoctl) != 0 && errno == ENOTTY) ::fsync(file.number());
+  if (RingIoctlAnswer ring{}; ::ioctl(file.number(), kRingIoctl, ring.data()) == 0)
+    anchor.ring.assign(ring.data(), ring.size());
+  return anchor;
 }
 
 std::string via_of(const MountEntry& mount) {
