@@ -5,6 +5,7 @@
 #include "proto/client/whole_ring.h"
 #include "proto/cluster/cluster_map.h"
 #include "proto/cluster/safety.h"
+#include "proto/fsck/ring_check.h"
 #include "proto/overview/health.h"
 #include "proto/wire/limits.h"
 #include "tools/cli/frame/session.h"
@@ -66,11 +67,28 @@ Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
   return {};
 }
 
+/// Nodes read the blocks that are to remain, but not the metadata. The check also has damaged replicas replaced.
+awaitable<Result<void>> check_last_replicas(RingClient& client) {
+  show_status("comparing the replicas of the metadata");
+  const auto report = co_await fsck::check_ring(client, {.depth = fsck::Depth::metadata, .with_paths = false});
+  show_status("");
+  CO_TRY_VOID(report);
+  for (const auto& finding : report->findings)
+    if (finding.kind == fsck::Finding::Kind::records_differ || finding.kind == fsck::Finding::Kind::bad_record)
+      co_return Error{
+          Errc::not_permitted,
+          fmt::format("a damaged replica might be the one that remains ({}). Nothing was changed: try again "
+                      "when chordfs verify finds nothing",
+                      fsck::describe(finding))};
+  co_return Result<void>();
+}
+
 awaitable<Result<int>> replicas(RingClient& client, ReplicasAsked asked, bool as_json) {
   CO_TRY(auto look, co_await look_at_ring(client));
   std::uint64_t number = 0;
   if (asked.replicas != 0) {
     CO_TRY_VOID(check_replicas(look, asked));
+    if (asked.replicas == 1 && look.health.replicas > 1) CO_TRY_VOID(co_await check_last_replicas(client));
     CO_TRY(const auto settings, co_await change_settings(client, [&](wire::RingSettings& wanted) {
              wanted.set_replicas(static_cast<std::uint32_t>(asked.replicas));
              return Result<void>();
