@@ -119,6 +119,7 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
   });
   const auto writing = writing_in(request.header);
   const auto written_class = class_of(table_in(request.header.put_block()));
+  const auto written_block = request.header.put_block().block();
   // A cut holds back what clients may see, and its own steps may wait for a cross-check.
   const bool waits_for_cut = tells_of_files(kind) && !request.header.query().has_replica();
   const auto role = sender.role;
@@ -126,7 +127,7 @@ awaitable<Reply> Node::handle(Request request, Sender sender) {
   if (result && role < Role::admin) hide_secrets(result->header);
   if (trees_ && writing != Writing::no) {
     const auto code = result ? static_cast<Errc>(result->header.error()) : result.code();
-    trees_->trash().saw_writer(written_class, writing == Writing::for_client && code == Errc::disk_full);
+    trees_->trash().saw_writer(written_class, writing == Writing::for_client && code == Errc::disk_full, written_block);
   }
   while (trees_ && trees_->cut_gate().holds_answers() && waits_for_cut && !planted(Defect::answers_not_held))
     co_await trees_->cut_gate().wait();

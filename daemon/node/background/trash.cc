@@ -67,11 +67,14 @@ Time Trash::short_at() const {
   return std::ranges::max(classes_, {}, &ClassState::short_at).short_at;
 }
 
-void Trash::saw_writer(ClassNumber number, bool was_refused) {
+void Trash::saw_writer(ClassNumber number, bool was_refused, const std::string& block) {
   auto& state = classes_.at(number);
   // A node's --capacity and its metadata limit every class.
   state.writer_at = classes_.front().writer_at = runtime_.now();
-  state.has_refused = state.has_refused || was_refused;
+  if (!was_refused) return;
+  // A writer first tries other holders, under other identifiers. It repeats a block only while it waits for the trash.
+  if (block.empty() || refused_.contains(block) || options_.is_ring_nearly_full(number)) state.has_refused = true;
+  refused_.put(block, true);
 }
 
 void Trash::look_at_own_disks(ClassNumber number) {

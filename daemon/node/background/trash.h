@@ -22,6 +22,7 @@
 #include "daemon/node/shared/propose.h"
 #include "daemon/node/shared/ring_clock.h"
 #include "daemon/node/shared/settings_watch.h"
+#include "proto/base/lru.h"
 #include "proto/wire/rpc.pb.h"
 #include "proto/wire/storage_class.h"
 
@@ -49,8 +50,8 @@ class Trash final : public LeaderJob {
   void began_to_lead(ArcNumber arc) override { look_at(arc); }
   /// Something removed is about to make room, or to come into the trash: a writer at a full disk had better wait.
   void expect_room() { freed_at_ = runtime_.now(); }
-  /// A program has written through this node, or has been refused for lack of space.
-  void saw_writer(ClassNumber number, bool was_refused);
+  /// A program has written through this node, or has been refused for lack of space. `block` is empty for metadata.
+  void saw_writer(ClassNumber number, bool was_refused, const std::string& block);
   /// Takes the counts of shortages that another node knows.
   void heard(const wire::Request& request);
   /// When this node last heard of one.
@@ -88,6 +89,8 @@ class Trash final : public LeaderJob {
   std::set<ArcNumber> unknown_;
   std::optional<ArcNumber> looking_;
   std::array<ClassState, kClassesMax> classes_;
+  static constexpr std::size_t kRefusedMax = 1024;
+  Lru<std::string, bool> refused_{kRefusedMax};  ///< These blocks have found no space.
   Time freed_at_ = Time::min(), logged_at_ = Time::min();
   TaskGroup tasks_;
 };

@@ -112,6 +112,21 @@ TEST(TrashRetention, IsCutShortOnlyWhileProgramsWriteToANearlyFullRing) {
   }
 }
 
+TEST(TrashRetention, IsNotCutShortByRefusalsThatOtherHoldersMakeUpFor) {
+  TrashBed bed;
+  while (bed.ring.node_count() < 6) bed.ring.add_node({0});
+  bed.wait(60s);
+  bed.configure([](wire::RingSettings& settings) { settings.set_rebalance_paused(true); });
+  bed.unlink(bed.far);
+  for (const auto node : {4U, 5U}) bed.ring.disk(node).fill(Room::blocks, 0);
+  for (int i = 0; i < 60; ++i) {
+    bed.store(std::to_string(i), 100'000);
+    // The mount forgets which holders are full.
+    bed.wait(11s);
+  }
+  EXPECT_EQ(bed.restore("file"), Errc::ok);
+}
+
 TEST(TrashRetention, TheSettingAppliesToEarlierRemovalsAndOutlastsARestart) {
   for (const auto keep : {0h, 1h, 168h}) {
     SCOPED_TRACE(keep.count());
