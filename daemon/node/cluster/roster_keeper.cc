@@ -356,9 +356,15 @@ void RosterKeeper::update_classes(wire::Roster& roster) const {
   for (int number = 1; number < classes.size(); ++number) {
     const bool had_data = number < roster.classes_size() && roster.classes(number).has_data();
     classes[number].set_has_data(std::ranges::any_of(roster.nodes(), [&](const auto& node) {
-      if (node.state() == wire::Roster::FORGOTTEN || node.is_replaced()) return false;
+      if (node.state() == wire::Roster::FORGOTTEN) return false;
       const auto& heard = heard_.at(node.peer().node());
-      if (!heard.space || heard.silence >= kSpaceOutdatedAfter) return had_data;
+      const bool is_silent = heard.silence >= kSpaceOutdatedAfter;
+      // A node that has crashed may have got the class's first block since its last heartbeat.
+      const auto tag = classes[number].tag();
+      if (is_silent && is_present(node) && node.maintenance_until() == 0 &&
+          (tag.empty() || std::ranges::count(node.tags(), tag, &wire::TagSpace::tag) > 0))
+        return true;
+      if (!heard.space || is_silent) return had_data;
       return number < heard.space->classes_size() && has_blocks(heard.space->classes(number));
     }));
   }

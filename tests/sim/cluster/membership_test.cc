@@ -402,6 +402,18 @@ TEST_F(Heartbeats, AFencedNodeStaysOutAndListedWhileAForgottenOneMayReturn) {
   }
 }
 
+TEST_F(Heartbeats, AClassMayHaveDataOnANodeThatHasCrashedOrWasReplaced) {
+  configure("classes {} classes { name: 'other' }");
+  send_for(5s);
+  ASSERT_FALSE(roster().classes(1).has_data());
+  wait(10s);
+  EXPECT_TRUE(roster().classes(1).has_data());
+  report_.mutable_peer()->set_node(Uuid(7, 7).bytes());
+  send_for(5s);
+  ASSERT_TRUE(listed(node_).is_replaced());
+  EXPECT_TRUE(roster().classes(1).has_data());
+}
+
 class UnreachableNode : public Heartbeats {
  protected:
   UnreachableNode() : Heartbeats(20s) {}
