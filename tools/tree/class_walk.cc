@@ -23,32 +23,60 @@ constexpr Duration kHealthTrustedFor = 2s;
 /// In a large ring the looks at its health take at most a tenth of the time.
 constexpr int kRestAfterLook = 10;
 
-/// A move trades a complete block for one that only a quorum may have, so it waits while the target is degraded.
+/// A move trades a complete block for one that only a quorum may have, so it waits while the target is degraded. A
+/// full holder would not fail a put either, so the gate also keeps count of the target's free space.
 class HealthGate {
  public:
   HealthGate(RingClient& client, std::function<void(const std::string&)> paused)
       : client_(client), paused_(std::move(paused)) {}
 
-  awaitable<Result<void>> wait_until_healthy(ClassNumber number) {
+  awaitable<Result<void>> admit_copy(ClassNumber number) {
     const auto turn = co_await looking_.acquire();
     auto& runtime = client_.runtime();
+    auto& space = spaces_.at(number);
     for (bool has_paused = false;; co_await runtime.sleep(trusted_until_ - runtime.now())) {
       if (runtime.now() >= trusted_until_) CO_TRY_VOID(co_await look());
-      if (healthy_[number]) co_return Result<void>();
+      if (space.is_full) co_return Error{Errc::disk_full, {}};
+      if (healthy_[number] && space.free >= (space.copies + 1) * kBlockBytesMax) {
+        ++space.copies;
+        co_return Result<void>();
+      }
+      if (healthy_[number]) {
+        // The copies in flight end before the next look, also those that fail.
+        space.copies = space.free = 0;
+        continue;
+      }
       REACHED("migration waits for a degraded class");
       if (paused_ && !std::exchange(has_paused, true)) paused_(class_name(classes_, number));
     }
   }
 
+  void note_moved(ClassNumber number, std::uint64_t bytes) {
+    auto& space = spaces_.at(number);
+    space.free -= std::min(space.free, bytes);
+    space.copies -= std::min<std::uint64_t>(space.copies, 1);
+  }
+
  private:
+  struct Space {
+    std::uint64_t free = UINT64_MAX, copies = 0;
+    bool is_full = false;
+  };
+
   awaitable<Result<void>> look() {
     const auto began = client_.runtime().now();
     CO_TRY(const auto health, co_await look_at_health(client_));
     const auto now = client_.runtime().now();
     classes_ = health.map.classes;
     healthy_ = ClassSet().set(kDefaultClass, health.well());
-    for (std::size_t number = 0; number < health.classes.size(); ++number)
-      healthy_[number] = health.classes[number].arcs_degraded == 0;
+    for (std::size_t number = 0; number < health.classes.size(); ++number) {
+      const auto& one = health.classes[number];
+      healthy_[number] = one.arcs_degraded == 0 && (number == kDefaultClass || !one.lacks_nodes());
+      auto& space = spaces_.at(number);
+      space.free = one.space.bytes_free;
+      // Missing nodes may bring their space back.
+      space.is_full = space.free < kBlockBytesMax && (healthy_[number] || one.full_nodes > 0);
+    }
     trusted_until_ =
         now + std::clamp<Duration>(kRestAfterLook * (now - began), kHealthTrustedFor, 5 * kHealthTrustedFor);
     co_return Result<void>();
@@ -58,6 +86,7 @@ class HealthGate {
   const std::function<void(const std::string&)> paused_;
   StorageClasses classes_;
   ClassSet healthy_;
+  std::array<Space, kClassesMax> spaces_;
   Time trusted_until_ = Time::min();
   Semaphore looking_{1};
 };
@@ -209,6 +238,7 @@ class ClassWalk {
                        moved += bytes;
                        moved_at_ = files_.client().runtime().now();
                        retry_until_.erase(wanted);
+                       gate_.note_moved(wanted, bytes);
                        advance(bytes);
                      }});
   }
@@ -228,7 +258,7 @@ class ClassWalk {
 
   awaitable<Result<void>> before_copy(ClassNumber number) {
     if (full_[number]) co_return Error{Errc::disk_full, {}};
-    co_return request_.ignores_health ? Result<void>() : co_await gate_.wait_until_healthy(number);
+    co_return request_.ignores_health ? Result<void>() : co_await gate_.admit_copy(number);
   }
 
   /// Returns the error if it concerns more than this file.

@@ -45,6 +45,8 @@ class RollBackPlanner {
     in_place_ = target.directory.ino() != 0;
     resumes_ = target.resumes;
     const auto above = in_place_ ? target.directory.ino() : target.place.dir;
+    CO_TRY(const auto top, co_await files_.get_attributes(above));
+    top_class_ = class_of(top);
     add({.name = target.place.name,
          .path = target.path,
          .then = std::move(then),
@@ -63,11 +65,17 @@ class RollBackPlanner {
   using Entries = std::map<std::string, wire::Attr>;
   struct Balance {
     wire::Amount added, removed, replaced;
+    void operator+=(const Balance& other) {
+      *this = {.added = added + other.added, .removed = removed + other.removed, .replaced = replaced + other.replaced};
+    }
   };
 
   void add(Directory dir) {
     dir.changes_quota = in_place_ && !plan_.directories.empty() && dir.then.quota() != dir.today.quota();
     balances_.emplace_back();
+    classes_.push_back(dir.today.ino() != 0 ? class_of(dir.today)
+                       : classes_.empty()   ? top_class_
+                                            : classes_[dir.parent]);
     if (dir.today.ino() == 0) balances_[dir.parent].added = balances_[dir.parent].added + wire::amount_of(0, 1);
     plan_.directories.push_back(std::move(dir));
   }
@@ -100,8 +108,8 @@ class RollBackPlanner {
     for (const auto& [name, attr] : then) {
       const auto& there = today[name];
       if (attr.type() != wire::FILE_DIRECTORY) {
-        CO_TRY_VOID(co_await compare_file(dir, balances_[index],
-                                          {.name = name, .then = attr, .replaces = there.ino() != 0}, there));
+        CO_TRY_VOID(
+            co_await compare_file(dir, index, {.name = name, .then = attr, .replaces = there.ino() != 0}, there));
         continue;
       }
       makes_directories = makes_directories || there.ino() == 0;
@@ -133,7 +141,7 @@ class RollBackPlanner {
     co_return co_await are_equal({then_, then}, {today_, today});
   }
 
-  awaitable<Result<void>> compare_file(Directory& dir, Balance& balance, RollBackPlan::File file,
+  awaitable<Result<void>> compare_file(Directory& dir, std::size_t index, RollBackPlan::File file,
                                        const wire::Attr& today) {
     const auto& then = file.then;
     const auto path = joined(dir.path, file.name);
@@ -152,8 +160,12 @@ class RollBackPlanner {
 
     CO_TRY_VOID(check_flags(today, path));
     if (plan_.links.contains(then.ino())) CO_TRY_VOID(check_flags(then, path));
-    if (file.replaces) balance.replaced = balance.replaced + freed_by(today);
-    if (is_first) balance.added = balance.added + wire::amount_of(used_bytes(then), 1);
+    if (file.replaces)
+      for (auto* sum : {&balances_[index], &by_class_[class_of(today)]})
+        sum->replaced = sum->replaced + freed_by(today);
+    if (is_first)
+      for (auto* sum : {&balances_[index], &by_class_[classes_[index]]})
+        sum->added = sum->added + wire::amount_of(used_bytes(then), 1);
     dir.copies.push_back(std::move(file));
     co_return Result<void>();
   }
@@ -170,6 +182,8 @@ class RollBackPlanner {
                             "would have to be removed, but has snapshots: remove them first (see chordfs snapshot ls), "
                             "or restore with --to");
       freed = freed + freed_by(attr);
+      auto& removed = by_class_[class_of(attr)].removed;
+      removed = removed + freed_by(attr);
       if (attr.type() != wire::FILE_DIRECTORY) continue;
       CO_TRY(auto entries, co_await read_entries(files_, attr.ino()));
       for (auto& [name, below] : entries) left.emplace_back(std::move(below), joined(path, name));
@@ -197,10 +211,7 @@ class RollBackPlanner {
     for (auto i = plan_.directories.size() - 1; i > 0; --i) {
       const auto& dir = plan_.directories[i];
       if (!dir.changes_quota) CO_TRY_VOID(co_await check_quota(dir.today, balances_[i]));
-      auto& sum = balances_[dir.parent];
-      sum = {.added = sum.added + balances_[i].added,
-             .removed = sum.removed + balances_[i].removed,
-             .replaced = sum.replaced + balances_[i].replaced};
+      balances_[dir.parent] += balances_[i];
     }
     const auto& all = balances_.front();
     for (int level = 0; above != 0 && level < kLevelsMax; ++level) {
@@ -208,26 +219,44 @@ class RollBackPlanner {
       CO_TRY_VOID(co_await check_quota(dir, all));
       above = above == kRootIno ? 0 : dir.parent();
     }
+    co_return co_await check_free_space();
+  }
 
-    CO_TRY(const auto usage, co_await files_.usage());
-    const auto needed = all.added.bytes() - all.removed.bytes();
-    // Where a quota of the root is the limit, the ring has at least as much room, and the quota was checked.
-    if (usage.bytes_unused == usage.bytes_free || std::cmp_less_equal(needed, usage.bytes_free))
-      co_return Result<void>();
-    plan_.is_tight = true;
-    if (std::cmp_less_equal(needed - all.replaced.bytes(), usage.bytes_free)) co_return Result<void>();
-    co_return Error{
-        Errc::disk_full,
-        fmt::format(
-            "{} have to be copied, but the ring has only {} free: add nodes or remove files. Nothing was changed",
-            human(bytes_of(all.added)), human(usage.bytes_free))};
+  /// A copy gets the class of its directory. Classes with one tag share their space.
+  awaitable<Result<void>> check_free_space() {
+    StorageClasses classes;
+    if (std::ranges::any_of(by_class_, [](const auto& one) { return one.first != kDefaultClass; })) {
+      CO_TRY(classes, co_await read_classes(files_.client()));
+    }
+    for (const auto& [number, own] : by_class_) {
+      if (own.added.bytes() == 0) continue;
+      Balance all;
+      for (const auto& [other, balance] : by_class_)
+        if (class_tag(classes, other) == class_tag(classes, number)) all += balance;
+      CO_TRY(const auto space, co_await files_.client().recent_space(number));
+      const auto needed = all.added.bytes() - all.removed.bytes();
+      if (std::cmp_less_equal(needed, space.bytes_free)) continue;
+      plan_.is_tight = true;
+      if (std::cmp_less_equal(needed - all.replaced.bytes(), space.bytes_free)) continue;
+      co_return Error{
+          Errc::disk_full,
+          fmt::format("{} have to be copied, but {} has only {} free: add nodes or remove files. Nothing was changed",
+                      human(bytes_of(all.added)),
+                      number == kDefaultClass ? "the ring" : "class " + class_name(classes, number),
+                      human(space.bytes_free))};
+    }
+    co_return Result<void>();
   }
 
   FileSystem& files_;
   TreeView then_, today_;
   RollBackPlan plan_;
-  std::vector<Balance> balances_;  ///< These go with the plan's directories.
-  std::map<Ino, Ino> twins_;       ///< These files of the snapshot have several names. 0: the first one is copied.
+  /// These two go with the plan's directories.
+  std::vector<Balance> balances_;
+  std::vector<ClassNumber> classes_;
+  ClassNumber top_class_ = kDefaultClass;
+  std::map<ClassNumber, Balance> by_class_;
+  std::map<Ino, Ino> twins_;  ///< These files of the snapshot have several names. 0: the first one is copied.
   bool in_place_ = false, resumes_ = false, settled_ = false;
 };
 

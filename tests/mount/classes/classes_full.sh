@@ -65,6 +65,12 @@ for file in 1 2 3 4; do
 done
 chordfs class unset /archive/large
 
+step "a restore that does not fit into the class changes nothing"
+chordfs snapshot /archive/large before
+chordfs mkdir /db/restored
+fails_saying 'class fast has only.*Nothing was changed' chordfs snapshot restore /archive/large before --to /db/restored/large
+chordfs snapshot rm /archive/large before
+
 step "moving files away makes space"
 chordfs class set /db slow
 mkdir "$m/again"
