@@ -39,7 +39,7 @@ class ReadAhead {
     if (!is_first) requests_awaited_ = follows ? std::max(requests_awaited_ - 1, 0) : kRequestsAfterSeek;
     const bool goes_on = !is_first && requests_awaited_ == 0;
     next_ = follows ? std::max(next_, to) : to;
-    Advice advice{goes_on || (to - from >= kLargeReadBytes && is_first)};
+    Advice advice{goes_on || (to - from >= kLargeReadBytes && is_first && from == 0)};
     if (!goes_on) return advice;
     window_ = std::clamp(window_ * 2, kReadAheadBytesFirst, window_max);
     advice.from = std::max(to, fetched_to_);

@@ -24,6 +24,14 @@ std::size_t fetch_cost(const BlockRange& range) {
   return std::max<std::size_t>(range.length, kRequestCost);
 }
 
+BlockRange rounded_out(BlockRange range) {
+  constexpr std::uint32_t kUnit = kKeptPartBytesMax;
+  const auto end = std::min((range.from + range.length + kUnit - 1) / kUnit * kUnit, range.block_length);
+  range.from = range.from / kUnit * kUnit;
+  range.length = end - range.from;
+  return range;
+}
+
 awaitable<void> deliver(awaitable<Result<Bytes>> read, OneShot<Result<Bytes>> to) {
   to.set(co_await std::move(read));
 }
@@ -47,9 +55,8 @@ awaitable<Result<Bytes>> Reader::read(std::shared_ptr<OpenFile> file, std::uint6
   const auto streams = streams_.count_with(file->handle, now);
   auto advice = file->ahead.read(range.from, range.to, inode->attr.size(), core_.sizes.ahead_bytes(streams));
   if (file->ahead.is_streaming()) streams_.note_read(file->handle, now);
-  // For small reads, a round trip each would cost more than a block that is evicted and fetched again.
   range.is_large = size >= kLargeReadBytes;
-  if (range.is_large) range.whole_bytes_max = core_.sizes.whole_block_bytes(streams);
+  range.whole_bytes_max = core_.sizes.whole_block_bytes(streams);
   range.whole_blocks = advice.whole_blocks;
   range.is_direct = to == Destination::program;
   range.once = advice.whole_blocks && file_size > core_.sizes.block_bytes;
@@ -192,7 +199,8 @@ void Reader::add_fetches(const MapPiece& piece, Range range, std::vector<Fetch>&
       first = std::min(first, extent.offset());
     }
     bool whole = worth || extent.block_length() <= kSmallBlockBytes;
-    fetches.push_back({from, static_cast<std::uint32_t>(to - from), extent, whole, range.once, range.is_direct});
+    fetches.push_back({from, static_cast<std::uint32_t>(to - from), extent, whole, range.once, range.is_direct,
+                       range.whole_blocks && !range.is_large && extent.block_length() > range.whole_bytes_max});
   }
 }
 
@@ -307,11 +315,15 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
   if (const auto bytes = part.is_whole() ? std::nullopt : cache_.find(part)) co_return wanted_of(part, *bytes);
   const bool is_kept = what.is_direct && wanted.length <= kKeptPartBytesMax;
   if (auto bytes = is_kept ? cache_.find(wanted) : std::nullopt) co_return *std::move(bytes);
+  const auto rounded = what.is_rounded ? rounded_out(wanted) : BlockRange();
+  if (const auto bytes = what.is_rounded ? cache_.find(rounded) : std::nullopt) co_return wanted_of(rounded, *bytes);
   const BlockRange* shared = nullptr;
   if (what.whole || cache_.expected(whole))
     shared = &whole;
   else if (!part.is_whole() && is_expected(part))
     shared = &part;
+  else if (what.is_rounded)
+    shared = &rounded;
   // Reads that join a fetch take no place, or one unavailable block would hold up those of all others.
   const auto joins = [&] { return shared != nullptr && cache_.expected(*shared); };
   Semaphore::Hold place;

@@ -56,6 +56,7 @@ class Reader {
     bool whole = false;
     bool once = false;
     bool is_direct = false;
+    bool is_rounded = false;  ///< A small read of a stream, whose next reads are served from the same request.
     std::uint64_t end() const { return offset + length; }
   };
   struct Job;
