@@ -13,6 +13,16 @@ bool HolderMappings::is_full(Ino locked) const {
   return holders != holders_.end() && holders->second.size() >= kHoldersMax;
 }
 
+awaitable<bool> HolderMappings::may_have_mapped(Ino locked) {
+  const auto holders = holders_.find(locked);
+  if (!find_ || holders == holders_.end() || holders->second.empty()) co_return true;
+  const auto last = std::ranges::max_element(holders->second, {}, [](const auto& holder) { return holder.second; });
+  std::vector<std::uint32_t> processes(1, last->first);
+  const auto find = find_;
+  const auto mapped = co_await find(std::move(processes));
+  co_return !mapped.is_complete || mapped.inodes.contains(locked);
+}
+
 awaitable<void> HolderMappings::write_back(Ino locked) {
   const auto holders = holders_.find(locked);
   if (holders == holders_.end()) co_return;

@@ -24,6 +24,8 @@ class HolderMappings {
   void forget(Ino locked) { holders_.erase(locked); }
   /// Call write_back() if this returns true.
   bool is_full(Ino locked) const;
+  /// Returns false if the process that was noted last is known to have no writable mapping of the file itself.
+  awaitable<bool> may_have_mapped(Ino locked);
   /// Writes back and commits the other files that the noted processes have mapped, and then forgets these processes.
   awaitable<void> write_back(Ino locked);
 

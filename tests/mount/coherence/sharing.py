@@ -295,6 +295,22 @@ def a_lock_file_passes_a_mapping_of_another_file_on():
                     lock(guard, fcntl.LOCK_UN)
 
 
+def an_unlock_leaves_no_dirty_page():
+    def dirty_kib():
+        with open("/proc/self/smaps") as maps:
+            fields = maps.read().split("/unlocked\n")[1].split("VmFlags")[0].split()
+        return sum(int(fields[fields.index(name) + 1]) for name in ("Shared_Dirty:", "Private_Dirty:"))
+
+    with open(f"{MOUNTS[0]}/unlocked", "w+b") as file:
+        file.truncate(PAGE)
+        with mmap.mmap(file.fileno(), PAGE) as mapping:
+            for turn in range(5):
+                fcntl.flock(file, fcntl.LOCK_EX)
+                mapping[0] += 1
+                fcntl.flock(file, fcntl.LOCK_UN)
+                assert dirty_kib() == 0, turn
+
+
 def the_close_of_a_description_leaves_the_lock_of_the_next():
     def lock(file, command):
         fcntl.fcntl(file, command, struct.pack("hhqqi", fcntl.F_WRLCK, 0, 0, 0, 0))
@@ -373,6 +389,7 @@ for test in (a_lookup_does_not_hide_the_end_from_an_open_file, a_mapped_write_do
              a_reader_does_not_zero_a_write_after_a_truncation,
              readers_never_see_half_a_transaction, locked_updates_are_not_lost,
              each_kind_of_lock_excludes_and_passes_a_mapping_on, a_lock_file_passes_a_mapping_of_another_file_on,
-             the_close_of_a_description_leaves_the_lock_of_the_next, a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
+             an_unlock_leaves_no_dirty_page, the_close_of_a_description_leaves_the_lock_of_the_next,
+             a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
     test()
     print(test.__name__.replace("_", " "), flush=True)
