@@ -23,6 +23,10 @@ bool SystemCall::is_ftruncate() const {
   return number == SYS_ftruncate;
 }
 
+bool SystemCall::opens_by_handle() const {
+  return number == SYS_open_by_handle_at;
+}
+
 bool SystemCall::sets_ofd_lock() const {
   return number == SYS_fcntl && arguments[1] == F_OFD_SETLK;
 }

@@ -1,7 +1,11 @@
 #include "fuse/mount/kernel/owners.h"
 
+#include <endian.h>
+#include <linux/capability.h>
 #include <sys/stat.h>
 
+#include <algorithm>
+#include <cstring>
 #include <sstream>
 
 #include "fuse/mount/caller/rights.h"
@@ -19,6 +23,27 @@ std::string renumbered(std::string value, Number number) {
   if (!acl) return value;  // Whoever set it hears so from the tree.
   acl->renumber(number);
   return acl->value();
+}
+
+/// The shorter form, revision 2, stands for root 0.
+vfs_ns_cap_data parse_capability(const std::string& value) {
+  vfs_ns_cap_data data{};
+  std::memcpy(&data, value.data(), std::min(value.size(), sizeof data));
+  return data;
+}
+
+std::uint32_t root_of(const std::string& capability) {
+  return le32toh(parse_capability(capability).rootid);
+}
+
+std::string with_root(const std::string& capability, std::uint32_t root) {
+  auto data = parse_capability(capability);
+  data.rootid = htole32(root);
+  data.magic_etc = htole32((le32toh(data.magic_etc) & VFS_CAP_FLAGS_EFFECTIVE) |
+                           (root == 0 ? VFS_CAP_REVISION_2 : VFS_CAP_REVISION_3));
+  std::string value(root == 0 ? XATTR_CAPS_SZ_2 : XATTR_CAPS_SZ_3, '\0');
+  std::memcpy(value.data(), &data, value.size());
+  return value;
 }
 }  // namespace
 
@@ -83,6 +108,18 @@ std::string Owners::acl_outside(std::string value) const {
   return renumbered(std::move(value), [this](Acl::Named kind, std::uint32_t id) {
     return std::optional((kind == Acl::Named::user ? users : groups).outside(id));
   });
+}
+
+std::optional<std::string> Owners::capability_here(std::string value) const {
+  // One of the first namespace counts in all others.
+  if (users.same() || value.size() != XATTR_CAPS_SZ_3) return value;
+  const auto root = users.here(root_of(value));
+  return root ? std::optional(with_root(value, *root)) : std::nullopt;
+}
+
+std::string Owners::capability_outside(std::string value) const {
+  if (users.same() || (value.size() != XATTR_CAPS_SZ_2 && value.size() != XATTR_CAPS_SZ_3)) return value;
+  return with_root(value, users.outside(root_of(value)));
 }
 
 const Owners& owners() {

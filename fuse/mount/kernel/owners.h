@@ -55,6 +55,12 @@ struct Owners {
   /// An access control list as the ring has it, and back. Entries for who does not exist here are left out.
   std::string acl_here(std::string value) const;
   std::string acl_outside(std::string value) const;
+  /// Returns true if acl_here() leaves entries out.
+  bool hides_entries(const std::string& acl) const { return acl_here(acl).size() != acl.size(); }
+  /// A value of security.capability names the root for whose namespace it counts. Returns nothing if that is unknown
+  /// here.
+  std::optional<std::string> capability_here(std::string value) const;
+  std::string capability_outside(std::string value) const;
 };
 
 /// Who has no number here is shown as the kernel shows such owners.

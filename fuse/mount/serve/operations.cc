@@ -155,7 +155,17 @@ awaitable<void> Operations::read_link(Request request, Ino ino) {
 awaitable<void> Operations::make(Request request, Ino dir, std::string name, NewObject object) {
   if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
   auto caller = caller_of(request);
-  request.entry(co_await files_.make(dir, std::move(name), std::move(object), caller, request.number()));
+  const auto made = co_await files_.make(dir, std::move(name), std::move(object), caller, request.number());
+  if (!made) co_return co_await fail_to_add(std::move(request), dir, made.error());
+  request.entry(made);
+}
+
+/// An NFS client would pass ENOENT on, although the path may lead to a new directory.
+awaitable<void> Operations::fail_to_add(Request request, Ino dir, Error error) {
+  if (error.code == Errc::not_found)
+    if (const auto attr = co_await files_.get_attributes(dir); attr && attr->nlink() == 0)
+      co_return request.finish(ESTALE);
+  request.fail(error);
 }
 
 awaitable<void> Operations::link(Request request, Ino ino, Ino dir, std::string name) {
@@ -256,7 +266,8 @@ awaitable<void> Operations::create(Request request, Ino dir, std::string name, N
     auto made = co_await files_.create(dir, name, object, caller, request.number());
     if (made) invalidator_.note_new_file(made->attr.ino());
     if (made) co_return co_await reply_created(std::move(request), *std::move(made), info, maps_direct_files);
-    if (made.code() != Errc::exists || (info.flags & O_EXCL)) co_return request.fail(made.error());
+    if (made.code() != Errc::exists || (info.flags & O_EXCL))
+      co_return co_await fail_to_add(std::move(request), dir, made.error());
     auto opened = co_await open_existing(request, dir, name, info.flags);
     // Yet another mount has removed it.
     if (removed_meanwhile(opened.code())) continue;
@@ -329,8 +340,16 @@ awaitable<Result<Opened>> Operations::open_file(Ino ino, int flags, CallNumber c
 awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, bool maps_direct_files) {
   const auto access = access_of(info.flags);
   if (!co_await check_access(request, ino, permissions_for(info.flags))) co_return;
+  const bool was_open = files_.open_state(ino).has_value();
   const auto opened = co_await open_file(ino, info.flags, request.number());
   if (!opened) co_return request.fail(opened.error());
+  // The kernel resolves a file handle for as long as it caches the inode. At ESTALE an NFS client looks its name up
+  // anew.
+  if (opened->attr.nlink() == 0 && !was_open &&
+      system_call_of(request.process()).value_or(SystemCall()).opens_by_handle()) {
+    co_await files_.release(opened->handle);
+    co_return request.finish(ESTALE);
+  }
   describe(info, *opened, request.number(), maps_direct_files);
   direct_reads_.opened(*opened);
   if (access == Access::read_only && !is_all_direct_ && !files_.is_in_snapshot(ino))
@@ -373,18 +392,20 @@ awaitable<void> Operations::test_lock(Request request, Handle handle, wire::File
   request.lock(*found);
 }
 
-/// LMDB takes this lock before it uses the file as shared memory. When the first page is written back, several hosts
-/// could have it already.
-static bool is_lmdb_lock(const KernelInodes& inodes, Ino ino, const wire::FileLock& lock) {
-  if (lock.kind() != wire::FileLock::RECORD || lock.type() != wire::FileLock::SHARED || lock.end() != 0) return false;
-  return std::ranges::any_of(inodes.names_of(ino, 1), [](const auto& known) {
-    return known.first.name == "lock.mdb" || known.first.name.ends_with("-lock");
+/// Returns true if the call shows that the file is used as shared memory. LMDB takes its lock before that: when the
+/// first page is written back, several hosts could have it already. SQLite's index is known by its unlocks.
+static bool is_shared_memory(const KernelInodes& inodes, Ino ino, const wire::FileLock& lock) {
+  const bool is_lmdb_range = lock.type() == wire::FileLock::SHARED && lock.end() == 0;
+  if (lock.kind() != wire::FileLock::RECORD || (!is_lmdb_range && lock.type() != wire::FileLock::NONE)) return false;
+  return std::ranges::any_of(inodes.names_of(ino, 1), [is_lmdb_range](const auto& known) {
+    const auto& name = known.first.name;
+    return is_lmdb_range ? name == "lock.mdb" || name.ends_with("-lock") : name.ends_with("-shm");
   });
 }
 
 awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::FileLock lock, bool waits) {
   const bool is_unlock = lock.type() == wire::FileLock::NONE;
-  lock.set_mapped(is_lmdb_lock(inodes_, ino, lock) && files_.is_writable(ino));
+  lock.set_mapped(is_shared_memory(inodes_, ino, lock) && files_.is_writable(ino));
   files_.note_lock_holder(ino, calling_process(request));
   Result<bool> old = false;
   if (waits) {
@@ -494,6 +515,11 @@ awaitable<void> Operations::get_xattr(Request request, Ino ino, std::string name
   auto value = co_await files_.get_xattr(ino, name);
   if (!value) co_return request.fail(value.error());
   if (is_acl(name)) value = owners().acl_here(*std::move(value));
+  if (name == kCapability) {
+    auto here = owners().capability_here(*std::move(value));
+    if (!here) co_return request.finish(ENODATA);
+    value = *std::move(here);
+  }
   request.extended(*value, room);
 }
 
@@ -516,7 +542,15 @@ awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name
     co_return request.fail(may.error());
   }
   const bool access = name == kAccessAcl;
-  if (is_acl(name)) value = owners().acl_outside(std::move(value));
+  if (is_acl(name) && !owners().same()) {
+    // setfacl would drop the entries that it has not seen. Local filesystems refuse that too, but not `setfacl -b`.
+    const auto present = co_await files_.get_xattr(ino, name);
+    if (!present && present.code() != Errc::no_attribute) co_return request.fail(present.error());
+    const auto wanted = Acl::parse(value);
+    if (present && owners().hides_entries(*present) && wanted && !wanted->minimal()) co_return request.finish(EINVAL);
+    value = owners().acl_outside(std::move(value));
+  }
+  if (name == kCapability) value = owners().capability_outside(std::move(value));
   auto done = co_await files_.set_xattr(ino, std::move(name), std::move(value), how, request.number());
   if (done && access) done = co_await clear_foreign_set_gid(request, ino);
   request.finish(done);

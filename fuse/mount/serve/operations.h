@@ -170,6 +170,8 @@ class Operations {
   bool may_keep_old_acl(const wire::Attr& attr, Ino dir, const std::string& name);
   /// Fails if the kernel may be truncating a file after a failed write, and other mounts have changed its size.
   awaitable<Result<void>> check_truncation(const Request& request, Ino ino, Handle handle, std::uint64_t size);
+  /// Fails a call that was to add a name to the directory.
+  awaitable<void> fail_to_add(Request request, Ino dir, Error error);
   void fail_lookup(Request& request, const KernelInodes::KnownName& name, const Error& error);
   awaitable<void> write_back(Request request, Ino ino, Handle handle, std::uint64_t offset, Bytes pages);
 

@@ -13,8 +13,14 @@ uid_t Operations::recent_uid(const Request& request) {
   if (request.sent_uid() != kNoId) return request.sent_uid();
   const auto thread = request.process();
   const auto now = files_.client().runtime().now();
-  if (const auto* known = users_.find(thread); known == nullptr || now >= known->second)
-    users_.put(thread, {uid_of(thread, kNoId), now + kUserKnownFor});
+  if (const auto* known = users_.find(thread); known == nullptr || now >= known->second) {
+    const auto status = status_of(thread);
+    const auto current = file_id_in(status, "Uid");
+    std::uint32_t real = kNoId;
+    fields_in(status, "Uid") >> real;
+    // A file server's thread acts for another user in each request.
+    users_.put(thread, {current, current == real ? now + kUserKnownFor : now});
+  }
   const auto uid = users_.find(thread)->first;
   return uid != kNoId ? uid : kNobody;
 }

@@ -1,9 +1,14 @@
 """Programs on two mounts share a database, a queue and directories. Usage: across_mounts.py MOUNT MOUNT"""
 
+import ctypes
+import errno
 import multiprocessing
 import os
+import pathlib
 import random
+import shutil
 import sqlite3
+import struct
 import sys
 import time
 
@@ -97,6 +102,20 @@ def moved_directories_are_found():
     assert busy.exitcode == 0
 
 
-for check in commits_in_wal_mode_stay, each_job_is_claimed_once, moved_directories_are_found:
+def handles_of_removed_inodes_are_stale():
+    if os.geteuid() != 0:
+        return
+    libc, top = ctypes.CDLL(None, use_errno=True), os.open(ONE, os.O_RDONLY)
+    os.mkdir(f"{OTHER}/exported")
+    pathlib.Path(f"{OTHER}/exported/file").touch()
+    handle = ctypes.create_string_buffer(struct.pack("I", 128), 136)
+    assert libc.name_to_handle_at(top, b"exported/file", handle, ctypes.byref(ctypes.c_int()), 0) == 0
+    shutil.rmtree(f"{OTHER}/exported")
+    assert libc.open_by_handle_at(top, handle, os.O_WRONLY) < 0 and ctypes.get_errno() == errno.ESTALE
+    os.close(top)
+
+
+for check in (commits_in_wal_mode_stay, each_job_is_claimed_once, moved_directories_are_found,
+              handles_of_removed_inodes_are_stale):
     check()
     print(check.__name__.replace("_", " "), flush=True)

@@ -36,6 +36,8 @@ install -m 644 /dev/null "$m/granted-to-other/file"
 setfacl -m "u:$user:rwx" "$m/granted"
 setfacl -m u:77:rwx "$m/granted-to-other"
 install -d -m 1733 "$m/drop"
+install -o $user -g $group /dev/null "$m/denied"
+setfacl -m u:77:- "$m/denied"
 install -m 622 /dev/null "$m/mailbox"
 
 cat >"$work/inside.sh" <<'INSIDE'
@@ -57,6 +59,11 @@ getfacl -cn m/open | grep -q '^default:group:0:rwx'
 # The kernel leaves the checks for FS_IOC32_SETFLAGS to the mount.
 python3 -c 'import fcntl; fcntl.ioctl(open("m/made"), 0x40046602, bytes(8))'
 if python3 -c 'import fcntl; fcntl.ioctl(open("m/shared"), 0x40046602, bytes(8))' 2>/dev/null; then exit 1; fi
+touch m/capable
+python3 -c 'import os, struct
+value = struct.pack("<5I", 0x02000001, 1, 0, 0, 0)
+os.setxattr("m/capable", "security.capability", value)
+assert os.getxattr("m/capable", "security.capability") == value'
 chmod 2755 m/made
 test -g m/made
 for file in team/file team/new foreign-group granted/new drop/new mailbox; do echo more >>m/$file; done
@@ -67,7 +74,7 @@ for forbidden in 'rm -f m/roots' 'mv m/roots m/taken' 'mv m/made m/roots' 'chmod
   'rm -f m/shared' 'mv m/shared m/taken' 'mv m/made m/shared' 'rmdir m/open' 'chown 0 m/shared' 'chgrp 0 m/shared' \
   'touch -a -d yesterday m' 'touch -m -d yesterday m' 'setfacl -m u:0:r m/shared' 'setfacl -k m/open' \
   'ls m/drop' 'cat m/mailbox' 'ls m/granted-to-other' 'cat m/granted-to-other/file' 'mkdir m/granted-to-other/new' \
-  'rm -f m/granted-to-other/file' 'chmod 777 m/team'; do
+  'rm -f m/granted-to-other/file' 'chmod 777 m/team' 'setfacl -m u:0:r m/denied'; do
   if $forbidden 2>/dev/null; then echo "went well: $forbidden"; exit 1; fi
 done
 INSIDE
@@ -90,6 +97,8 @@ for name in made directory; do
 done
 getfacl -pcn "$m/made" | contains "^user:$user:r--" || fail "the ACL names another user"
 getfacl -pcn "$m/directory" | contains "^default:group:$group:r--" || fail "the default ACL names another group"
+is "the root for whom a file capability counts" "$(python3 -c 'import os, sys
+print(int.from_bytes(os.getxattr(sys.argv[1], "security.capability")[20:], "little"))' "$m/capable")" $user
 [ "$(cat "$m/roots")" = roots ] || fail "root's file was changed"
 [ "$(stat -c %a:%u "$m")" = 1777:0 ] || fail "the directory of all was changed"
 step "what is made in a user namespace belongs to its user outside, and others' files stay theirs"
