@@ -22,7 +22,7 @@ _chordfs_options() {  # The options of a subcommand.
     csi) echo --help --via --plain --storage-class ;;
     forget) echo --help --via --plain --force ;;
     recover) echo --help --via --plain --yes ;;
-    upgrade) echo --help --via --plain --check ;;
+    upgrade) echo --help --via --plain --check --force ;;
     invite) echo --help --via --plain --json --read-only --uses --for ;;
     join) echo --help --via --plain --json --replace ;;
     setup) echo --help --via --plain --listen --advertise --port --data --replace --config ;;

@@ -486,8 +486,7 @@ wire::QueryAnswer answer_from(const OwnArc& own_arc, const Records& records, con
       answer.set_level(level_of(records));
       if (!answer.session_open() && supports(answer.level(), feature::kSessionWatermark))
         *answer.mutable_closed_sessions() = closed_sessions(own_arc, records);
-      if (query.session_state().drain() != 0)
-        answer.set_session_name(records.get(open_session_key(query.session_state().session())).value_or(""));
+      answer.set_session_name(records.get(open_session_key(query.session_state().session())).value_or(""));
       answer.set_session_key(records.get(session_owner_key(query.session_state().session())).value_or(""));
       return answer;
     case wire::Query::kArcUsage:

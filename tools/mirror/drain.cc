@@ -9,6 +9,7 @@
 #include "fuse/fs/core/ancestors.h"
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
+#include "proto/client/open_sessions.h"
 #include "proto/client/whole_ring.h"
 
 namespace chordfs::mirror {
@@ -30,17 +31,6 @@ awaitable<Result<void>> wait_for_nodes(RingClient& client) {
     if (runtime.now() >= until)
       co_return Error{Errc::busy, "some nodes have not heard of the demotion: run the command again"};
   }
-}
-
-awaitable<Result<std::set<std::uint64_t>>> other_sessions(RingClient& client) {
-  wire::Query query;
-  query.mutable_list_sessions();
-  CO_TRY(const auto arcs, co_await ask_all_arcs(client, std::move(query)));
-  std::set<std::uint64_t> sessions;
-  for (const auto& arc : arcs)
-    sessions.insert(arc.closed_sessions().open().begin(), arc.closed_sessions().open().end());
-  sessions.erase(client.last_session());
-  co_return sessions;
 }
 
 /// This is the flush of a snapshot, which reaches the mounts that hold leases. Returns false if one is overdue.
@@ -82,7 +72,7 @@ awaitable<Result<Undrained>> drain_mounts(RingClient& client, std::function<void
         co_return Result<void>();
       }
       has_old = has_old || is_old;
-      const auto name = state.session_name().empty() ? fmt::format("session {:x}", sessions[i]) : state.session_name();
+      const auto name = name_of_session(sessions[i], state);
       (state.session_silent() ? undrained.silent : undrained.busy).push_back(name);
       if (state.session_absent())
         absent[sessions[i]] = name;

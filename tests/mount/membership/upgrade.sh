@@ -94,6 +94,20 @@ for command in "keep-deleted 1h" "replicas 3" "snapshot / early" "quota set / --
   ! is_first_release || fails_saying 'chordfs upgrade' chordfs $command --via "$(peer node0)"
 done
 
+if [[ $old_version = 0.4* ]]; then
+  step "it also names one that is cut off"
+  worker=$(server_of old)
+  kill -s STOP "$worker"
+  # The nodes forget its connections.
+  for name in node0 node1 node2; do
+    stop_node $name
+    own_keys $name start_node $name
+  done
+  wait_whole node0
+  fails_saying "$(at old) does not answer" chordfs upgrade --via "$(peer node0)"
+  kill -s CONT "$worker"
+fi
+
 step "with a new mount it raises the ring's level"
 unmount_ring old
 own_keys mount mount_ring new node0 node1 node2

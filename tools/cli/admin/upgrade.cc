@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "proto/client/open_sessions.h"
 #include "proto/client/whole_ring.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/limits.h"
@@ -119,9 +120,22 @@ awaitable<Result<void>> announce_rebalancing(RingClient& client, std::uint64_t b
   co_return Result<void>();
 }
 
-awaitable<Result<int>> upgrade(RingClient& client, bool check) {
+struct UpgradeAsked {
+  bool check = false, force = false;
+};
+
+awaitable<Result<int>> upgrade(RingClient& client, UpgradeAsked asked) {
   CO_TRY(const auto statuses, co_await client.walk(false));
-  CO_TRY(const auto found, co_await find_obstacles(client, statuses));
+  CO_TRY(auto found, co_await find_obstacles(client, statuses));
+  // Nodes know the versions of their connections alone. An old mount that came back could not write back any more.
+  if (found.lines.empty() && !found.all_refuse && !asked.force) {
+    CO_TRY(const auto absent, co_await absent_sessions(client));
+    CO_TRY(found, co_await find_obstacles(client, statuses));
+    for (const auto& name : absent)
+      found.lines.insert(printable(name) +
+                         " does not answer, so its version is unknown: wait for it, or add --force "
+                         "to give up what it has not written back");
+  }
   if (!found.lines.empty()) {
     fmt::print("the ring is not upgraded, because not all nodes and mounts run version {} yet:\n", CHORDFS_VERSION);
     for (const auto& obstacle : found.lines) fmt::print("  {}\n", obstacle);
@@ -137,7 +151,7 @@ awaitable<Result<int>> upgrade(RingClient& client, bool check) {
                "Note: other rings mirror directories of this one. After the upgrade, a mirror works only on "
                "machines that run version {}.\n",
                CHORDFS_VERSION);
-  if (check) {
+  if (asked.check) {
     fmt::print("all nodes and mounts run version {}: run chordfs upgrade to enable all its features\n",
                CHORDFS_VERSION);
     if (bytes > 0) fmt::print("about {} of blocks will move between nodes after the upgrade\n", human(bytes));
@@ -153,16 +167,17 @@ awaitable<Result<int>> upgrade(RingClient& client, bool check) {
 }  // namespace
 
 void add_upgrade(Program& program) {
-  auto check = std::make_shared<bool>(false);
+  auto asked = std::make_shared<UpgradeAsked>();
   const auto sub = add(program,
                        {.name = "upgrade",
                         .what = "Raises the ring's feature version, once all nodes and mounts run the new version",
                         .example = "chordfs upgrade --via 6000",
                         .json = ""},
-                       [check](const Shared& shared) {
-                         return with_client(shared, [&](RingClient& client) { return upgrade(client, *check); });
+                       [asked](const Shared& shared) {
+                         return with_client(shared, [&](RingClient& client) { return upgrade(client, *asked); });
                        });
-  sub.flag("--check", *check, "Only list what prevents the upgrade; exit code 0 if nothing does");
+  sub.flag("--check", asked->check, "Only list what prevents the upgrade; exit code 0 if nothing does");
+  sub.flag("--force", asked->force, "Do not wait for mounts that are cut off or dead");
 }
 
 }  // namespace chordfs::cli
