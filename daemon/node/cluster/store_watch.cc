@@ -6,13 +6,14 @@
 #include <algorithm>
 #include <set>
 
+#include "daemon/arc/keys.h"
 #include "proto/base/reached.h"
 
 namespace chordfs {
 
 namespace {
 
-constexpr Duration kStorePoll = 1s;
+constexpr Duration kStorePoll = 1s, kTestStoreEvery = 30s;
 /// Each look asks all nodes, so the pauses between them grow.
 constexpr Duration kStoreBackoffMax = 1min;
 constexpr Duration kSpareTimeout = 15s;
@@ -70,6 +71,7 @@ awaitable<Result<Health>> await_spare(RingClient& client) {
 
 void StoreWatch::start(std::optional<ReplacedStore> replaced) {
   tasks_.spawn("watch the metadata database", watch());
+  tasks_.spawn("test the first disk", test_writes());
   if (replaced) tasks_.spawn("await the refill", await_refill(*std::move(replaced)));
 }
 
@@ -91,6 +93,17 @@ awaitable<void> StoreWatch::watch() {
   }
   REACHED("node ends for a damaged database");
   end_node_(*damage());
+}
+
+/// An idle node would otherwise pass for healthy on a dead disk. It ends as it does when its log cannot be written.
+awaitable<void> StoreWatch::test_writes() {
+  for (;;) {
+    co_await client_.runtime().sleep(kTestStoreEvery);
+    Batch batch;
+    batch.erase(keys::node("test"));
+    const auto written = co_await disk_.commit(std::move(batch), Sync::yes);
+    if (written.code() == Errc::io_error && !damage()) co_return end_node_(written.error());
+  }
 }
 
 awaitable<void> StoreWatch::await_refill(ReplacedStore replaced) {

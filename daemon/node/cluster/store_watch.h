@@ -24,7 +24,7 @@ struct ReplacedStore {
 
 class StoreWatch {
  public:
-  StoreWatch(RingClient& client, const Disk& disk, Arcs& arcs, std::function<void(Error)> end_node)
+  StoreWatch(RingClient& client, Disk& disk, Arcs& arcs, std::function<void(Error)> end_node)
       : client_(client), disk_(disk), arcs_(arcs), end_node_(std::move(end_node)), tasks_(client.runtime()) {}
 
   void start(std::optional<ReplacedStore> replaced);
@@ -33,10 +33,11 @@ class StoreWatch {
 
  private:
   awaitable<void> watch();
+  awaitable<void> test_writes();
   awaitable<void> await_refill(ReplacedStore replaced);
 
   RingClient& client_;
-  const Disk& disk_;
+  Disk& disk_;
   Arcs& arcs_;
   std::function<void(Error)> end_node_;
   TaskGroup tasks_;

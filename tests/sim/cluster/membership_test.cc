@@ -441,6 +441,16 @@ TEST_F(Heartbeats, SmallChangesOfWeightMoveNoBlocks) {
   }
 }
 
+TEST(IdleNode, FindsOutThatItsFirstDiskHasDied) {
+  Cluster bed(3);
+  bed.wait(60s);
+  const auto node = bed.order[2];
+  const auto run = bed.listed(node).run();
+  bed.ring.disk(node).fail_next(DiskOperation::commit, Errc::io_error);
+  bed.wait(40s);
+  EXPECT_NE(bed.listed(node).run(), run);
+}
+
 TEST(RingRecords, AnOutdatedWriterChangesNothing) {
   Cluster bed(1);
   std::vector<wire::Operation> writes(3);
