@@ -61,9 +61,10 @@ awaitable<Result<std::set<Finding>>> compare_once(RingClient& client, std::share
                               });
   CO_TRY_VOID(co_await comparison.begin());
   std::set<Finding> findings;
-  // Other nodes have taken over from a former holder that is out, and they are compared.
+  // Other nodes have taken over from a former holder that is out, and they are compared. Nobody waits for one that is
+  // forgotten.
   for (const auto node : comparison.silent())
-    if (!table->is_out(node) || table->held_by(node).any())
+    if (table->nodes[node].state() != wire::Roster::FORGOTTEN && (!table->is_out(node) || table->held_by(node).any()))
       findings.insert({Finding::Kind::no_answer, table->id.arc(), endpoint_of(table->nodes[node].peer()).text()});
   while (!comparison.is_done()) {
     CO_TRY(const auto blocks, co_await comparison.next());

@@ -257,7 +257,13 @@ void add_awaited(Health& health, const PlacementTable& table,
     const auto& peer = table.nodes[index].peer();
     const auto number = static_cast<NodeIndex>(index);
     if (!table.is_out(number) || said.contains(peer.node())) continue;
-    if ((table.listing(number) & ~table.held_by(number)).none()) continue;
+    const auto is_only_holder = [number](const BucketRow& row) {
+      return row.holders().size() == 1 && row.holders().front() == number;
+    };
+    // A holder stays one if no node can replace it, also after it is forgotten.
+    if ((table.listing(number) & ~table.held_by(number)).none() &&
+        (table.nodes[index].state() == wire::Roster::FORGOTTEN || std::ranges::none_of(table.rows, is_only_holder)))
+      continue;
     const auto* mapped = health.map.find(peer.node());
     auto node =
         lost_node_of(mapped != nullptr ? *mapped : ClusterNode{.identity = peer.node(), .at = endpoint_of(peer)});

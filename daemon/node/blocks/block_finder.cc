@@ -104,7 +104,9 @@ awaitable<std::shared_ptr<BlockFinder::Search>> BlockFinder::search_once(TablePt
 
 Error BlockFinder::failure_of(const Search& search) {
   const auto& table = *search.table;
-  const auto& silent = search.silent;
+  // A forgotten node stays a holder if no other can replace it, but nobody waits for it.
+  auto silent = search.silent;
+  std::erase_if(silent, [&](NodeIndex node) { return table.nodes[node].state() == wire::Roster::FORGOTTEN; });
   const auto block = fmt::format("block {} of arc {}", hex(search.get.block()), table.id);
   const bool only_out = std::ranges::all_of(silent, [&](NodeIndex node) { return table.is_out(node); });
   // One silent node may have the fragment that is missing.
