@@ -134,6 +134,12 @@ void add_blocks(Page& page, const wire::BlockStatus& blocks) {
                 [](const auto& disk) { return static_cast<double>(disk.recent_sync_microseconds()) / 1e6; });
   for_each_disk("chordfs_data_disk_free_bytes", "Free space for blocks on the disk, in bytes.",
                 &wire::DiskStatus::free);
+  page.family(MetricType::Gauge, "chordfs_metadata_disk_free_ratio",
+              "The free share of a first disk that takes no blocks.");
+  for (const auto& disk : blocks.disks())
+    if (disk.state() == "records" && disk.total() > 0)
+      page.row(static_cast<double>(disk.free()) / static_cast<double>(disk.total()),
+               {{"path", printable(disk.path())}});
   for_each_disk("chordfs_data_disk_block_bytes", "The bytes of blocks on the disk.", &wire::DiskStatus::block_bytes);
   for_each_disk("chordfs_data_disk_quarantined_bytes", "The bytes of quarantined garbage, which count as free.",
                 &wire::DiskStatus::quarantined_bytes);
@@ -197,6 +203,10 @@ std::string metrics_of(const Health& health) {
   page.gauge("chordfs_ring_arcs_at_risk",
              "Arcs with metadata or blocks that may survive no further loss, although the ring should keep more.",
              health.arcs_at_risk());
+  page.gauge("chordfs_ring_arcs_unavailable", "Arcs whose metadata or blocks cannot be reached.",
+             health.count(ArcHealth::Copies::no_majority));
+  page.gauge("chordfs_ring_blocks_lost", "Lost blocks, as nodes or the last chordfs verify have counted them.",
+             health.transfers.lost_blocks);
   const auto safety = health.safety();
   const auto tolerance = [&](std::string name, std::string help, const Tolerance& lost) {
     page.family(MetricType::Gauge, std::move(name), std::move(help) + " Of hosts and zones at most 1 is counted.")

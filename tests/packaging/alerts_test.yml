@@ -84,6 +84,42 @@ tests:
         exp_samples: [{labels: '{alertname="ChordfsChangesLost"}', value: 1}]
       - {expr: 'ALERTS', eval_time: 100m, exp_samples: []}
 
+  - name: a mount loses changes in a cut of over an hour
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_mount_losses_total{job="storage",instance="a",mount="m"}', values: 0x10 stale _x65 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{alertname="ChordfsChangesLost"}', value: 1}]
+      - {expr: 'ALERTS', eval_time: 150m, exp_samples: []}
+
+  - name: the only holder of some blocks is evicted within a minute, and verify finds them lost
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_nodes_lost{job="storage",instance="a"}', values: 0 1 0x20}
+      - {series: 'chordfs_ring_nodes{job="storage",instance="a",state="lost"}', values: 0 0 1x5 0x15}
+      - {series: 'chordfs_ring_arcs_unavailable{job="storage",instance="a"}', values: 0 4x6 0x15}
+      - {series: 'chordfs_ring_blocks_lost{job="storage",instance="a"}', values: 0x8 3x14}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="ChordfsNodeLost"}', value: 1}
+          - {labels: '{alertname="ChordfsNoMajority"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="ChordfsBlocksLost"}', value: 1}]
+
+  - name: a first disk without blocks fills up
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_metadata_disk_free_ratio{job="storage",instance="a",path="/a"}', values: 0.04x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ChordfsMetadataDiskNearlyFull"}', value: 1}]
+
   - name: a snapshot schedule stops
     interval: 1m
     input_series:

@@ -46,6 +46,12 @@ void look_at_disks(const RingLook& look, std::vector<Symptom>& found) {
                        fmt::format("{}: only {} of {} are free on its disk", name_of_node(status),
                                    human(status.disk_free()), human(status.disk_total())),
                        "delete files, or add a node: chordfs invite node"});
+    for (const auto& disk : status.blocks().disks())
+      if (disk.state() == "records" && disk.free() < disk.total() / kFreeOneIn)
+        found.push_back({false,
+                         fmt::format("{}: only {} of {} are free on its first disk, {}", name_of_node(status),
+                                     human(disk.free()), human(disk.total()), printable(disk.path())),
+                         "make space there: the node takes no more blocks once its metadata has none"});
   }
   const auto slow =
       std::ranges::count(look.health.partial_failures, PartialFailure::Kind::slow_disk, &PartialFailure::kind);
