@@ -233,6 +233,8 @@ awaitable<Result<void>> Worker::sync(RingClient& source, SyncOptions options) {
       mirror.clear_next();
       if (options.full) forget_source_snapshot(mirror);
     }));
+  // The primary trims a snapshot by what its inodes say of their places, so one with broken names is no base.
+  if (!record_.has_next() && has_broken_source(record_)) CO_TRY_VOID(co_await update(forget_source_snapshot));
   // A shorter history may be what makes room for the round.
   if (record_.has_next()) CO_TRY_VOID(co_await prune_history());
   CO_TRY_VOID(co_await (record_.has_next() ? finish_round(source) : roll_back()));
