@@ -27,7 +27,7 @@ chordfs_test(budgets_test
 
 chordfs_test(returning_test
   SOURCES returning/ended_calls_test.cc returning/interrupted_command_test.cc returning/journal_backlog_test.cc
-    returning/replay_test.cc
+    returning/reconcile_test.cc returning/replay_test.cc
   DEPENDS chordfs_cli_retention chordfs_scenarios
   LABEL sim asan)
 

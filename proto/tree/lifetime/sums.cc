@@ -147,6 +147,11 @@ wire::Answer recount_sums(MutableRecords& records, const wire::RecountSums& oper
     if (operation.forgets()) {
       erase_all(records, sum_key(dir));
       sum.others.Clear();
+      // A grant may be back that its holder has returned and forgotten. The new demand has the others tell theirs.
+      if (const auto demands = load_number(records, quota_key(dir)); demands != 0) {
+        erase_all(records, quota_key(dir));
+        put_number(records, quota_key(dir), demands + 1);
+      }
     }
     put_sum(records, dir, sum);
   }

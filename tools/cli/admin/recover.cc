@@ -10,6 +10,7 @@
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/reports/nodes.h"
+#include "tools/tree/reconcile.h"
 
 namespace chordfs::cli {
 
@@ -31,14 +32,11 @@ awaitable<Result<Endpoint>> find_absent(RingClient& client, std::string typed) {
 }
 
 awaitable<Result<void>> repair_names(RingClient& client) {
-  client.make_transient();
-  CO_TRY_VOID(co_await client.open_session(session_name()));
   const auto show = [](fsck::Phase, std::uint64_t done, std::uint64_t total) {
     show_status(fmt::format("checking the names of arc {} of {}", done + 1, total));
   };
   const auto repaired = co_await fsck::repair_links(client, {.progress = show});
   show_status("");
-  co_await client.close_session();
   CO_TRY_VOID(repaired);
   if (repaired->removed + repaired->adopted > 0)
     fmt::print("of changes that were half undone, {} were kept and {} removed\n", count_text(repaired->adopted, "name"),
@@ -53,9 +51,28 @@ awaitable<Result<void>> repair_names(RingClient& client) {
   co_return Result<void>();
 }
 
-/// Arcs that have gone back to different moments disagree about names, and about the usage below directories.
+awaitable<Result<void>> repair_records(RingClient& client) {
+  show_status("checking snapshots, mirrors and quotas");
+  const auto lines = co_await reconcile_records(client);
+  show_status("");
+  // A ring without these features has no such records.
+  if (lines.code() == Errc::not_supported) co_return Result<void>();
+  CO_TRY_VOID(lines);
+  for (const auto& line : *lines) fmt::print("{}\n", line);
+  co_return Result<void>();
+}
+
+/// Arcs that have gone back to different moments disagree about names, about the records of directories, and about the
+/// usage below them.
 awaitable<Result<void>> reconcile(RingClient& client) {
-  auto done = co_await repair_names(client);
+  client.make_transient();
+  auto done = co_await client.open_session(session_name());
+  if (done) {
+    done = co_await repair_names(client);
+    if (done.code() != Errc::cancelled)
+      if (auto repaired = co_await repair_records(client); done) done = std::move(repaired);
+    co_await client.close_session();
+  }
   if (done.code() != Errc::cancelled) {
     const auto counted = co_await recount_sums(client);
     if (counted.code() == Errc::not_supported)
@@ -82,6 +99,7 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
     // An earlier run may have been interrupted.
     if (sure && recovery.gone.empty()) {
       CO_TRY(const auto epoch, co_await recovery_epoch(client));
+      if (epoch > 0) std::ignore = co_await ask_for_verify(client);
       if (epoch > 0) CO_TRY_VOID(co_await reconcile(client));
     }
     co_return recovery.gone.empty() ? kDone : kFailed;
