@@ -68,18 +68,27 @@ Result<void> check_replicas(const RingLook& look, const ReplicasAsked& asked) {
 }
 
 /// Nodes read the blocks that are to remain, but not the metadata. The check also has damaged replicas replaced.
-awaitable<Result<void>> check_last_replicas(RingClient& client) {
+awaitable<Result<void>> check_last_replicas(RingClient& client, const Health& before) {
+  const auto refusal = [](const std::string& why) {
+    return Error{Errc::not_permitted, fmt::format("a damaged replica might be the one that remains ({}). Nothing was "
+                                                  "changed: try again when chordfs verify finds nothing",
+                                                  why)};
+  };
   show_status("comparing the replicas of the metadata");
   const auto report = co_await fsck::check_ring(client, {.depth = fsck::Depth::metadata, .with_paths = false});
   show_status("");
   CO_TRY_VOID(report);
-  for (const auto& finding : report->findings)
-    if (finding.kind == fsck::Finding::Kind::records_differ || finding.kind == fsck::Finding::Kind::bad_record)
-      co_return Error{
-          Errc::not_permitted,
-          fmt::format("a damaged replica might be the one that remains ({}). Nothing was changed: try again "
-                      "when chordfs verify finds nothing",
-                      fsck::describe(finding))};
+  using enum fsck::Finding::Kind;
+  for (const auto& finding : report->findings) {
+    // A node ends when it finds its database damaged.
+    const auto has_answered = [&](const NodeHealth& node) { return node.answers && node.at.text() == finding.node; };
+    if (finding.kind == records_differ || finding.kind == bad_record ||
+        (finding.kind == no_answer && std::ranges::any_of(before.nodes, has_answered)))
+      co_return refusal(fsck::describe(finding));
+  }
+  CO_TRY(const auto after, co_await look_at_health(client));
+  for (const auto& node : after.nodes)
+    if (node.has_damaged_metadata()) co_return refusal(printable(node.at.text()) + " has damaged metadata");
   co_return Result<void>();
 }
 
@@ -88,7 +97,7 @@ awaitable<Result<int>> replicas(RingClient& client, ReplicasAsked asked, bool as
   std::uint64_t number = 0;
   if (asked.replicas != 0) {
     CO_TRY_VOID(check_replicas(look, asked));
-    if (asked.replicas == 1 && look.health.replicas > 1) CO_TRY_VOID(co_await check_last_replicas(client));
+    if (asked.replicas == 1 && look.health.replicas > 1) CO_TRY_VOID(co_await check_last_replicas(client, look.health));
     CO_TRY(const auto settings, co_await change_settings(client, [&](wire::RingSettings& wanted) {
              wanted.set_replicas(static_cast<std::uint32_t>(asked.replicas));
              return Result<void>();
