@@ -30,12 +30,6 @@ Result<void> check_flags(const wire::Attr& attr, const std::string& path) {
       path, "would have to change, but is immutable or append-only: run chattr -ia on it first, or restore with --to");
 }
 
-/// A file with further names may stay counted at one of these.
-wire::Amount freed_by(const wire::Attr& attr) {
-  return attr.type() == wire::FILE_DIRECTORY || attr.nlink() == 1 ? wire::amount_of(used_bytes(attr), 1)
-                                                                  : wire::Amount();
-}
-
 class RollBackPlanner {
  public:
   RollBackPlanner(FileSystem& files, SnapshotCut snapshot)
@@ -69,6 +63,13 @@ class RollBackPlanner {
       *this = {.added = added + other.added, .removed = removed + other.removed, .replaced = replaced + other.replaced};
     }
   };
+
+  /// Call this once for each name that goes. A file stays counted until its last one does.
+  wire::Amount freed_by(const wire::Attr& attr) {
+    const bool is_last =
+        attr.type() == wire::FILE_DIRECTORY || attr.nlink() == 1 || ++names_gone_[attr.ino()] == attr.nlink();
+    return is_last ? wire::amount_of(used_bytes(attr), 1) : wire::Amount();
+  }
 
   void add(Directory dir) {
     dir.changes_quota = in_place_ && !plan_.directories.empty() && dir.then.quota() != dir.today.quota();
@@ -160,9 +161,8 @@ class RollBackPlanner {
 
     CO_TRY_VOID(check_flags(today, path));
     if (plan_.links.contains(then.ino())) CO_TRY_VOID(check_flags(then, path));
-    if (file.replaces)
-      for (auto* sum : {&balances_[index], &by_class_[class_of(today)]})
-        sum->replaced = sum->replaced + freed_by(today);
+    const auto freed = file.replaces ? freed_by(today) : wire::Amount();
+    for (auto* sum : {&balances_[index], &by_class_[class_of(today)]}) sum->replaced = sum->replaced + freed;
     if (is_first)
       for (auto* sum : {&balances_[index], &by_class_[classes_[index]]})
         sum->added = sum->added + wire::amount_of(used_bytes(then), 1);
@@ -181,9 +181,8 @@ class RollBackPlanner {
         co_return forbidden(path,
                             "would have to be removed, but has snapshots: remove them first (see chordfs snapshot ls), "
                             "or restore with --to");
-      freed = freed + freed_by(attr);
-      auto& removed = by_class_[class_of(attr)].removed;
-      removed = removed + freed_by(attr);
+      const auto own = freed_by(attr);
+      for (auto* sum : {&freed, &by_class_[class_of(attr)].removed}) *sum = *sum + own;
       if (attr.type() != wire::FILE_DIRECTORY) continue;
       CO_TRY(auto entries, co_await read_entries(files_, attr.ino()));
       for (auto& [name, below] : entries) left.emplace_back(std::move(below), joined(path, name));
@@ -257,6 +256,7 @@ class RollBackPlanner {
   ClassNumber top_class_ = kDefaultClass;
   std::map<ClassNumber, Balance> by_class_;
   std::map<Ino, Ino> twins_;  ///< These files of the snapshot have several names. 0: the first one is copied.
+  std::map<Ino, std::uint64_t> names_gone_;
   bool in_place_ = false, resumes_ = false, settled_ = false;
 };
 

@@ -114,6 +114,18 @@ until compgen -G 'closed/*' >/dev/null || ! kill -0 $! 2>/dev/null; do :; done
 is "the directory's mode" "$(stat -c %a closed)" 700
 wait $!
 
+step "a file with two names counts once"
+mkdir -p linked/inner
+chordfs quota set linked --size 3M
+head -c 2M /dev/urandom >linked/inner/one
+ln linked/inner/{one,two}
+rm -r linked/inner
+chordfs restore -r linked/inner
+chordfs snapshot linked good >/dev/null
+echo changed | dd of=linked/inner/one conv=notrunc status=none
+chordfs snapshot restore linked good
+cmp linked/{,.snapshots/good/}inner/two
+
 step "nobody covers .snapshots"
 mkdir -p home/other/good
 must_fail "a rename over .snapshots" mv -T home/other home/.snapshots

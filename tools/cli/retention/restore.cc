@@ -131,6 +131,16 @@ class Restorer {
     bool has_come_back() const { return item.removed && now == item.ino; }
   };
 
+  /// Names of one file that came back at once would each be charged to the quota.
+  awaitable<Result<void>> restore_in_turn(const Item& item, EntryPlace place) {
+    while (!restoring_.insert(item.ino).second) co_await restored_.wait();
+    const AtEnd done([&] {
+      restoring_.erase(item.ino);
+      restored_.notify_all();
+    });
+    co_return co_await files_.restore(*item.removed, place.dir, place.name);
+  }
+
   /// Returns true if the item has come back.
   awaitable<Result<bool>> restore(const Item& item, EntryPlace place, bool is_in_removed) {
     Ino now = item.ino;
@@ -139,7 +149,7 @@ class Restorer {
     if (item.removed && dry_run_)
       done = co_await try_out(item, place, is_in_removed);
     else if (item.removed)
-      done = co_await files_.restore(*item.removed, place.dir, place.name);
+      done = co_await restore_in_turn(item, place);
     if (done.code() == Errc::exists) {
       // What was in a removed directory goes into the one that has its name now.
       CO_TRY(const auto there, co_await look_at(files_, place));
@@ -204,7 +214,8 @@ class Restorer {
   const Chosen& chosen_;
   const bool dry_run_;
   std::vector<Directory> waiting_;
-  std::set<Ino> seen_;
+  std::set<Ino> seen_, restoring_;
+  Signal restored_;
   Semaphore places_{kRestoredAtOnce};
   std::uint64_t count_ = 0, met_ = 0;
   std::set<std::string> would_restore_;

@@ -24,22 +24,25 @@ groups:
           description: Losing one more disk would lose files. Start the nodes that are down, or add new ones.
 
       - alert: ChordfsNoMajority
-        expr: sum by (job) (chordfs_arcs_leaderless) + sum by (job) (chordfs_led_arcs{copies="no_majority"}) > 0
+        expr: >-
+          sum by (job) (chordfs_arcs_leaderless) + sum by (job) (chordfs_led_arcs{copies="no_majority"}) > 0
+          or max by (job) (chordfs_ring_arcs_unavailable) > 0
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: Some files can neither be read nor changed
-          description: Their arcs have no majority. Start the nodes that `chordfs status` shows as down.
+          description: Their metadata has no majority, or their blocks no holder. Start the nodes that `chordfs status` shows as down.
 
+      # The first gauge no longer counts a node once it is evicted.
       - alert: ChordfsNodeLost
-        expr: max by (job) (chordfs_nodes_lost) > 0
+        expr: max by (job) (chordfs_nodes_lost) > 0 or max by (job) (chordfs_ring_nodes{state="lost"}) > 0
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: "{{ $value }} node(s) of the ring do not answer"
-          description: Restart or replace them. Their replicas are rebuilt on other nodes, if there are enough.
+          description: Restart them, or run `chordfs forget`. Their replicas are rebuilt on other nodes, if there are enough.
 
       - alert: ChordfsPartialFailure
         expr: max by (job, kind, endpoint, peer, path) (chordfs_ring_partial_failure) > 0
@@ -116,7 +119,7 @@ groups:
           description: Mount it again, or replace it. `chordfs disk ls` says what is wrong with it.
 
       - alert: ChordfsBlocksLost
-        expr: sum by (job) (chordfs_blocks_lost) > 0
+        expr: sum by (job) (chordfs_blocks_lost) > 0 or max by (job) (chordfs_ring_blocks_lost) > 0
         for: 5m
         labels:
           severity: critical
@@ -169,6 +172,15 @@ groups:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B free"
           description: Delete files, add a node, or give this one a larger disk. Writers get "no space left" once it is full.
 
+      - alert: ChordfsMetadataDiskNearlyFull
+        expr: chordfs_metadata_disk_free_ratio < 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The first disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free"
+          description: Make space there. The node takes no more blocks once its metadata has none.
+
       - alert: ChordfsClassNearlyFull
         expr: >
           max by (job, class) (chordfs_ring_class_free_bytes{class!="default"})
@@ -181,8 +193,12 @@ groups:
           description: Delete files, move some to another class, or add disks with its tag. A full class never spills.
 
       # The series moves to another node with the leader of the mount's session, so the maximum is taken first.
+      # A mount that is cut off has no series, so after a long cut it is compared with the week before.
       - alert: ChordfsChangesLost
-        expr: increase(max by (job, mount) (chordfs_mount_losses_total)[1h:30s]) > 0
+        expr: >-
+          increase(max by (job, mount) (chordfs_mount_losses_total)[1h:30s]) > 0
+          or max by (job, mount) (chordfs_mount_losses_total)
+          > max by (job, mount) (max_over_time(chordfs_mount_losses_total[7d] offset 1h))
         labels:
           severity: warning
         annotations:
