@@ -76,8 +76,6 @@ inline constexpr Feature kSessionEpochs{
 inline constexpr Feature kMirrorKeys{9};    ///< A mirror retires its own keys, and releases only its own failback.
 inline constexpr Feature kUsageRecount{9};  ///< Arcs can tell each other their recursive usage afresh.
 inline constexpr Feature kLinkRepairs{9};   ///< A repair of a link passes inode flags, and applies only once.
-inline constexpr Feature kSnapshotMarkTime{
-    9};  ///< The first snapshot of a directory, and the end of the last, set its ctime.
 inline constexpr Feature kRevokedTokens{9};   ///< A revocation withdraws the tokens that the member has created.
 inline constexpr Feature kStorageClasses{9};  ///< Inodes and blocks have a class, and arcs a table for each.
 }  // namespace feature

@@ -97,7 +97,8 @@ struct stat stat_of(const wire::Attr& attr, ShownAs as) {
   out.st_blocks = static_cast<blkcnt_t>((used_bytes(attr) + kStatBlockBytes - 1) / kStatBlockBytes);
   out.st_atim = timespec_of(attr.atime());
   out.st_mtim = timespec_of(attr.mtime());
-  out.st_ctim = timespec_of(attr.ctime());
+  // The name `.snapshots` has come, which an NFS client learns only from the times of its directory.
+  out.st_ctim = timespec_of(attr.ctime() + (attr.has_snapshots() ? 1 : 0));
   return out;
 }
 

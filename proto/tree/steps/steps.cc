@@ -352,11 +352,8 @@ Outcome StepRunner::mark_directory(const wire::MarkDirectory& step) {
   if (step.as_of() < inode.marked_as_of()) return {};
   TRY_VOID(check_writer(step.dir()));
   inode.set_marked_as_of(step.as_of());
-  // The name `.snapshots` comes or goes, which an NFS client learns only from the directory's times.
-  const bool changes_names =
-      inode.attr().has_snapshots() != step.has_snapshots() && supports(state_.level(), feature::kSnapshotMarkTime);
   inode.mutable_attr()->set_has_snapshots(step.has_snapshots());
-  changes_names ? state_.changed(inode, state_.now()) : state_.changed(inode);
+  state_.changed(inode);
   return {};
 }
 
