@@ -22,8 +22,8 @@
 
 #include "fuse/fs/calls.h"
 #include "fuse/fs/interruption.h"
+#include "fuse/fs/locks/mapped_files.h"
 #include "fuse/fs/loss.h"
-#include "fuse/fs/mapped_files.h"
 #include "proto/client/client.h"
 #include "proto/client/whole_ring.h"
 #include "proto/wire/limits.h"

@@ -9,7 +9,7 @@
 #include "fuse/fs/core/ancestors.h"
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
-#include "proto/client/open_sessions.h"
+#include "proto/client/session/open_sessions.h"
 #include "proto/client/whole_ring.h"
 
 namespace chordfs::mirror {

@@ -8,7 +8,7 @@
 #include <map>
 
 #include "fuse/fs/data/write_behind.h"
-#include "fuse/fs/mapped_files.h"
+#include "fuse/fs/locks/mapped_files.h"
 
 namespace chordfs::fs {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "fuse/fs/mapped_files.h"
+#include "fuse/fs/locks/mapped_files.h"
 
 namespace chordfs::mount {
 

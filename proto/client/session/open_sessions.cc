@@ -1,4 +1,4 @@
-#include "proto/client/open_sessions.h"
+#include "proto/client/session/open_sessions.h"
 
 #include <fmt/format.h>
 

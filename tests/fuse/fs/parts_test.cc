@@ -83,8 +83,9 @@ TEST(ReadAhead, ARandomReadInPartsBeginsNoStream) {
 }
 
 TEST(ReadAhead, StaysBackAtRandomHoweverMuchIsRead) {
+  EXPECT_TRUE(ReadAhead().read(0, kStep, kLarge).whole_blocks) << "perhaps the beginning of more";
   ReadAhead ahead;
-  EXPECT_TRUE(ahead.read(50 << 20, (50 << 20) + kStep, kLarge).whole_blocks) << "perhaps the beginning of more";
+  EXPECT_FALSE(ahead.read(50 << 20, (50 << 20) + kStep, kLarge).whole_blocks) << "a server opens a file for each range";
   for (std::uint64_t i = 2; i < 20; ++i) {
     const auto at = i * 7 % 20 * (50 << 20);
     EXPECT_FALSE(ahead.read(at, at + kStep, kLarge).whole_blocks);

@@ -403,7 +403,8 @@ TEST_F(Heartbeats, AFencedNodeStaysOutAndListedWhileAForgottenOneMayReturn) {
 }
 
 TEST_F(Heartbeats, AClassMayHaveDataOnANodeThatHasCrashedOrWasReplaced) {
-  configure("classes {} classes { name: 'other' }");
+  configure("classes { name: 'default' } classes { name: 'other' replicas: 3 }");
+  ASSERT_FALSE(HasFailure());
   send_for(5s);
   ASSERT_FALSE(roster().classes(1).has_data());
   wait(10s);

@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "proto/client/open_sessions.h"
+#include "proto/client/session/open_sessions.h"
 #include "proto/client/whole_ring.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/wire/limits.h"
