@@ -398,7 +398,8 @@ awaitable<Result<Reply>> Router::call_arc(ArcNumber arc, Request request, Durati
       continue;
     }
     if (reply.code() != Errc::unavailable || runtime_.now() >= co_await give_up_at(arc, since)) co_return reply;
-    if (!std::exchange(is_repeated, true)) ++calls_repeated_;
+    const bool has_answered = outages_.since(arc, runtime_.now()) == runtime_.now();
+    if (has_answered && !std::exchange(is_repeated, true)) ++calls_repeated_;
     co_await runtime_.sleep(runtime_.jitter(kWaitEvery));
   }
 }
