@@ -64,8 +64,7 @@ awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
            .period = wire::from_milliseconds(beat.period()),
            .nearly_full = ClassSet(beat.nearly_full_classes()).set(kDefaultClass, beat.is_nearly_full()),
            .has_returned = heard.has_returned || heard.silence >= std::max(kAwayAfter, 3 * heard.period),
-           .unreachable = heard.unreachable,
-           .unchecked = heard.unchecked};
+           .reach = heard.reach};
   if (beat.space().total() > 0) heard.space = beat.space();
   const auto replaces_sender = [&](const auto& node) { return node.replaces() == sender; };
   if (roster_ && std::ranges::any_of(roster_->nodes(), replaces_sender)) not_replaced_.insert(sender);
@@ -166,20 +165,30 @@ awaitable<void> RosterKeeper::run() {
 /// A firewall may let a node's own connections out, and none in. Its replicas are then of no use to anybody.
 void RosterKeeper::check_reachability(Duration passed) {
   for (auto& [node, heard] : heard_) {
+    auto& reach = heard.reach;
     if (heard.silence >= std::max(kAwayAfter, 3 * heard.period)) {
-      heard.unreachable = {};
-    } else if (heard.report) {
-      heard.unreachable = health_.silent_for(heard.report->peer()) ? heard.unreachable + passed : Duration();
-      // In a large ring this node has no other reason to call it.
-      if ((heard.unchecked += passed) < kCheckReachableEvery) continue;
-      heard.unchecked = {};
-      health_.check(endpoint_of(heard.report->peer()));
+      reach = {};
+      continue;
     }
+    if (!heard.report) continue;
+    const auto at = endpoint_of(heard.report->peer());
+    const bool is_silent = health_.silent_for(heard.report->peer()).has_value();
+    reach.unreachable = is_silent ? reach.unreachable + passed : Duration();
+    reach.unchecked += passed;
+    const bool has_answered = reach.was_pinged && reach.unchecked >= kRosterStep / 2 && !health_.pinged_for(at);
+    reach.is_reached = !is_silent && (reach.is_reached || has_answered);
+    // In a large ring this node has no other reason to call it.
+    const auto* listed = roster_ && !reach.was_pinged ? find_in_roster(*roster_, node) : nullptr;
+    const bool is_returning = listed != nullptr && listed->state() == wire::Roster::OUT;
+    if (reach.unchecked < kCheckReachableEvery && !is_returning) continue;
+    reach.unchecked = {};
+    reach.was_pinged = true;
+    health_.check(at);
   }
 }
 
 bool RosterKeeper::is_unreachable(const Heard& heard) const {
-  return heard.unreachable >= std::max(kAwayAfter, evict_after_);
+  return heard.reach.unreachable >= std::max(kAwayAfter, evict_after_);
 }
 
 awaitable<Result<wire::Roster>> RosterKeeper::read() {
@@ -242,7 +251,10 @@ const wire::Roster::Node* RosterKeeper::report_of(const wire::Roster::Node& node
   const auto heard = heard_.find(node.peer().node());
   if (heard == heard_.end()) return nullptr;
   const auto& report = heard->second.report;
-  return report && !is_unreachable(heard->second) ? &*report : nullptr;
+  // Another leader may have evicted it for being unreachable.
+  const bool counts =
+      node.state() == wire::Roster::OUT ? heard->second.reach.is_reached : !is_unreachable(heard->second);
+  return report && counts ? &*report : nullptr;
 }
 
 wire::Roster RosterKeeper::next_roster() const {
@@ -282,7 +294,7 @@ std::set<std::string> RosterKeeper::find_evicted(const wire::Roster& roster) con
     if (!is_present(node)) continue;
     const auto& heard = heard_.at(node.peer().node());
     if (is_unreachable(heard) || heard.silence >= std::max(3 * heard.period, std::min(kAwayAfter, evict_after_)))
-      silences.emplace(node.peer().node(), std::max(heard.silence, heard.unreachable));
+      silences.emplace(node.peer().node(), std::max(heard.silence, heard.reach.unreachable));
   }
   if (silences.empty()) return {};
   auto evicted = nodes_to_evict(ClusterMap::of(roster, clock_.earliest()), silences, evict_after_);

@@ -49,6 +49,11 @@ class RosterKeeper {
   Result<Reply> space(ClassNumber number) const;
 
  private:
+  struct Reach {
+    Duration unreachable{};  ///< For so long heartbeats have come, while no path led to the node.
+    Duration unchecked{};    ///< The time since the node was last pinged.
+    bool was_pinged = false, is_reached = false;
+  };
   struct Heard {
     std::optional<wire::Roster::Node> report;
     Duration silence{};  ///< This is counted in steps, so that a leader that was suspended blames no other node.
@@ -56,8 +61,7 @@ class RosterKeeper {
     ClassSet nearly_full = {};
     bool has_returned = false;  ///< It was away, and the roster does not say so yet.
     std::optional<wire::NodeSpace> space = {};
-    Duration unreachable = {};  ///< For so long heartbeats have come, while no path led to the node.
-    Duration unchecked = {};    ///< The time since the node was last pinged.
+    Reach reach = {};
   };
 
   awaitable<void> run();

@@ -428,6 +428,12 @@ TEST_F(UnreachableNode, IsEvictedInSpiteOfItsHeartbeatsUntilItAnswers) {
   const auto evicted = roster().number();
   send_for(60s);
   EXPECT_EQ(roster().number(), evicted);
+  const auto former = leader();
+  ring.host(former).crash();
+  wait(4s);
+  ring.restart(former);
+  send_for(10s);
+  EXPECT_EQ(listed(node_).state(), wire::Roster::OUT) << "under a new leader";
   ring.restart(node_);
   wait(8s);
   EXPECT_EQ(listed(node_).state(), wire::Roster::IN);
