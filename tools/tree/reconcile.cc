@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <optional>
 #include <set>
 #include <utility>
@@ -17,6 +18,8 @@
 namespace chordfs::cli {
 
 namespace {
+constexpr const char* kTemporaryName = ".chordfs-recover";
+
 class RecordRepair {
  public:
   explicit RecordRepair(RingClient& client) : client_(client) {}
@@ -100,8 +103,10 @@ class RecordRepair {
   /// Only the catalog may take a mark away. A new cut also has the arcs trim what the lost snapshots have kept.
   awaitable<Result<void>> unmark(std::uint64_t dir) {
     CO_TRY(const auto snapshots, co_await list_snapshots(client_, dir));
-    if (!snapshots.empty()) co_return Result<void>();
-    CO_TRY(auto taken, co_await take_snapshot(client_, dir, fmt::format(".recover-{:x}", client_.runtime().random())));
+    // An interrupted run may have left its own.
+    const auto is_own = [](const wire::Snapshot& snapshot) { return snapshot.name() == kTemporaryName; };
+    if (!std::ranges::all_of(snapshots, is_own)) co_return Result<void>();
+    CO_TRY(auto taken, snapshots.empty() ? co_await take_snapshot(client_, dir, kTemporaryName) : snapshots.front());
     CO_TRY_VOID(co_await remove_snapshot(client_, std::move(taken)));
     co_await note(dir, "it has no snapshots any more");
     co_return co_await wait_until_unmarked(client_, dir);
