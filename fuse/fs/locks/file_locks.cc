@@ -78,7 +78,7 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
   auto inode = file->inode;
   if (lock.mapped()) inode->locks.note_mapped_write();
   CO_TRY_VOID(co_await keep_few(inode));
-  if (mappings_.is_full(inode->ino)) co_await mappings_.write_back(inode->ino);
+  if (mappings_.is_full(inode->ino)) std::ignore = co_await mappings_.write_back(inode->ino);
   if (lock.type() == wire::FileLock::NONE) {
     CO_TRY_VOID(co_await unlock(file, std::move(lock)));
     // The lock is gone, but so is something that was written. The error stays for the next write, fsync or close.
@@ -107,11 +107,12 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
     Asking asking(inode, owner, file.get());
     // What was written before the lock is committed before it. Later it could overwrite what others have written under
     // their locks.
+    Result<void> written;
     if (may_downgrade) {
       co_await write_back_mappings(*inode);
-      co_await mappings_.write_back(inode->ino);
+      written = co_await mappings_.write_back(inode->ino);
     }
-    auto written = inode->writing.unsent().empty() ? Result<void>() : co_await writes_.commit(inode);
+    if (written && !inode->writing.unsent().empty()) written = co_await writes_.commit(inode);
     step.mutable_lock()->set_mapped(inode->locks.is_mapped());
     if (written) answer = co_await lock_or_wait(file, std::move(step), std::move(interruption));
     asking.answered(written ? answer.code() : Errc::would_block);
@@ -167,7 +168,7 @@ awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::
   // The next holder must see what was written under this lock. If that cannot be committed, the lock stays: a later
   // commit would change the file while the next holder has it.
   co_await write_back_mappings(*inode);
-  co_await mappings_.write_back(inode->ino);
+  CO_TRY_VOID(co_await mappings_.write_back(inode->ino));
   lock.set_mapped(inode->locks.is_mapped());
   const auto owner = owner_of(lock);
   const bool all = covers_file(lock);
@@ -196,7 +197,7 @@ awaitable<Result<void>> FileLocks::give_up(std::shared_ptr<InodeState> inode, Lo
   CO_TRY(const bool was_kept, co_await unlock_here(inode, whole_file(inode->ino, owner).lock()));
   if (was_kept) co_return Result<void>();
   const auto session = core_.session.number();
-  co_await mappings_.write_back(inode->ino);
+  CO_TRY_VOID(co_await mappings_.write_back(inode->ino));
   if (!inode->writing.unsent().empty()) CO_TRY_VOID(co_await writes_.commit(inode));
   if (session != core_.session.number()) co_return Result<void>();
   wire::Step step;

@@ -1,8 +1,6 @@
 #include "fuse/fs/locks/holder_mappings.h"
 
 #include <algorithm>
-#include <memory>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -20,12 +18,16 @@ awaitable<bool> HolderMappings::may_have_mapped(Ino locked) {
   std::vector<std::uint32_t> processes(1, last->first);
   const auto find = find_;
   const auto mapped = co_await find(std::move(processes));
-  co_return !mapped.is_complete || mapped.inodes.contains(locked);
+  if (mapped.is_complete || !holders_.contains(locked)) co_return mapped.writable.contains(locked);
+  auto& guessed_at = guessed_at_.try_emplace(locked, Time::min()).first->second;
+  if (core_.runtime().now() < guessed_at + kGuessEvery) co_return false;
+  guessed_at = core_.runtime().now();
+  co_return true;
 }
 
-awaitable<void> HolderMappings::write_back(Ino locked) {
+awaitable<Result<void>> HolderMappings::write_back(Ino locked) {
   const auto holders = holders_.find(locked);
-  if (holders == holders_.end()) co_return;
+  if (holders == holders_.end()) co_return Result<void>();
   const auto last_note = notes_;
   const auto may_be_dirty = [locked](const auto& open) {
     return open.first != locked && open.second->write_handles > 0;
@@ -35,21 +37,20 @@ awaitable<void> HolderMappings::write_back(Ino locked) {
     for (const auto& [process, note] : holders->second) processes.push_back(process);
     const auto find = find_;
     const auto mapped = co_await find(std::move(processes));
-    std::vector<std::shared_ptr<InodeState>> files;
-    for (const auto& open : core_.inodes.all())
-      if (may_be_dirty(open) &&
-          (mapped.inodes.contains(open.first) || (!mapped.is_complete && open.second->locks.is_mapped())))
-        files.push_back(open.second);
-    for (const auto& file : files) {
-      co_await core_.drop_pages(file->ino);
-      co_await core_.mapped.wait_for(file->ino);
-      // A failure is reported to those who have that file open.
-      if (!file->writing.unsent().empty()) std::ignore = co_await writes_.commit(file);
+    for (const auto ino : mapped.shared) {
+      const auto file = core_.inodes.find(ino);
+      if (ino == locked || !file || file->write_handles == 0) continue;
+      co_await core_.drop_pages(ino);
+      co_await core_.mapped.wait_for(ino);
+      if (file->writing.unsent().empty()) continue;
+      // Any other failure is final, and is reported to those who have that file open.
+      if (auto committed = co_await writes_.commit(file); committed.code() == Errc::unavailable) co_return committed;
     }
   }
   // Until now another unlock has had to find these processes too.
   if (const auto left = holders_.find(locked); left != holders_.end())
     std::erase_if(left->second, [last_note](const auto& holder) { return holder.second <= last_note; });
+  co_return Result<void>();
 }
 
 }  // namespace chordfs::fs

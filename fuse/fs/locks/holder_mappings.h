@@ -21,16 +21,22 @@ class HolderMappings {
   /// The process locks or unlocks the file. 0 stands for one in another PID namespace.
   void note(Ino locked, std::uint32_t process) { holders_[locked][process] = ++notes_; }
   /// The file's last handle is closed.
-  void forget(Ino locked) { holders_.erase(locked); }
+  void forget(Ino locked) {
+    holders_.erase(locked);
+    guessed_at_.erase(locked);
+  }
   /// Call write_back() if this returns true.
   bool is_full(Ino locked) const;
-  /// Returns false if the process that was noted last is known to have no writable mapping of the file itself.
+  /// Returns true if the process that was noted last has a writable mapping of the file itself. For one that cannot be
+  /// examined it does so once in kGuessEvery, because a write-back empties the file's page cache.
   awaitable<bool> may_have_mapped(Ino locked);
   /// Writes back and commits the other files that the noted processes have mapped, and then forgets these processes.
-  awaitable<void> write_back(Ino locked);
+  /// It fails if a commit has timed out, which might land under the next holder's lock.
+  awaitable<Result<void>> write_back(Ino locked);
 
  private:
   static constexpr std::size_t kHoldersMax = 256;
+  static constexpr Duration kGuessEvery = 1s;
 
   Core& core_;
   WriteBehind& writes_;
@@ -38,6 +44,7 @@ class HolderMappings {
   /// Each process has the number of its last note.
   std::map<Ino, std::map<std::uint32_t, std::uint64_t>> holders_;
   std::uint64_t notes_ = 0;
+  std::map<Ino, Time> guessed_at_;
 };
 
 }  // namespace chordfs::fs

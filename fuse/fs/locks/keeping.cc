@@ -134,7 +134,7 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
   const auto session = core_.session.number();
   // The next holder must see what was written under these locks.
   co_await write_back_mappings(*inode);
-  co_await mappings_.write_back(inode->ino);
+  CO_TRY_VOID(co_await mappings_.write_back(inode->ino));
   CO_TRY_VOID(co_await writes_.commit(inode));
   wire::Step last;
   *last.mutable_set_lock() = whole_file(inode->ino, kKeeper);

@@ -11,10 +11,10 @@
 
 namespace chordfs {
 
-/// These files of the mount have shared, writable mappings.
 struct MappedFiles {
-  std::set<Ino> inodes = {};
-  bool is_complete = true;  ///< It is false if a process could not be examined.
+  std::set<Ino> shared = {};    ///< These files of the mount have shared mappings, which may have been writable.
+  std::set<Ino> writable = {};  ///< Those of these files still are.
+  bool is_complete = true;      ///< It is false if a running process could not be examined.
 };
 using FindMappedFiles = std::function<awaitable<MappedFiles>(std::vector<std::uint32_t> processes)>;
 

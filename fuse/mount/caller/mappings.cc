@@ -3,6 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <csignal>
+#include <memory>
 #include <sstream>
 #include <string>
 
@@ -10,31 +13,55 @@
 
 namespace chordfs::mount {
 
-void add_mapped_files(std::string_view maps, std::string_view device, MappedFiles& files) {
+MappedFiles parse_mappings(std::string_view maps, std::string_view device) {
+  MappedFiles files;
   // proc_pid_maps(5): addresses, permissions, offset, device in hexadecimal, inode, path. A path has no line break.
   constexpr std::size_t kPermissionsLength = 4;
   while (!maps.empty()) {
     const auto line = maps.substr(0, maps.find('\n'));
     maps.remove_prefix(std::min(line.size() + 1, maps.size()));
     const auto rest = line.substr(line.find(' ') + 1);
-    if (rest.size() < kPermissionsLength || rest[1] != 'w' || rest[3] != 's') continue;
+    if (rest.size() < kPermissionsLength || rest[3] != 's') continue;
     std::istringstream fields{std::string(rest.substr(kPermissionsLength))};
     std::uint64_t offset = 0, major = 0, minor = 0, ino = 0;
     char colon = 0;
-    if (fields >> std::hex >> offset >> major >> colon >> minor >> std::dec >> ino &&
-        fmt::format("{}:{}", major, minor) == device)
-      files.inodes.insert(ino);
-  }
-}
-
-MappedFiles files_mapped_by(const std::vector<std::uint32_t>& processes, std::string_view device) {
-  MappedFiles files;
-  for (const auto process : processes) {
-    const auto maps = text_of(proc_path(static_cast<pid_t>(process), "maps"));
-    if (maps.empty()) files.is_complete = false;
-    add_mapped_files(maps, device, files);
+    fields >> std::hex >> offset >> major >> colon >> minor >> std::dec >> ino;
+    if (!fields || fmt::format("{}:{}", major, minor) != device) continue;
+    files.shared.insert(ino);
+    if (rest[1] == 'w') files.writable.insert(ino);
   }
   return files;
+}
+
+awaitable<MappedFiles> ProcessMappings::find_one(std::uint32_t process) {
+  constexpr Duration kKnownFor = 1s;
+  const auto pid = static_cast<pid_t>(process);
+  const auto memory = text_of(proc_path(pid, "statm"));
+  auto size = memory.substr(0, memory.find(' '));
+  // A process that has ended has written its pages back.
+  if (size.empty() || size == "0")
+    co_return MappedFiles{.is_complete = size == "0" || (pid > 0 && ::kill(pid, 0) != 0 && errno == ESRCH)};
+  if (const auto* known = known_.find(process);
+      known != nullptr && known->size == size && runtime_.now() < known->until)
+    co_return known->files;
+  const auto files = std::make_shared<MappedFiles>(MappedFiles{.is_complete = false});
+  std::function<void()> read = [files, pid, device = device_] {
+    if (const auto maps = text_of(proc_path(pid, "maps")); !maps.empty()) *files = parse_mappings(maps, device);
+  };
+  co_await apart_(std::move(read));
+  known_.put(process, {std::move(size), runtime_.now() + kKnownFor, *files});
+  co_return *files;
+}
+
+awaitable<MappedFiles> ProcessMappings::find(std::vector<std::uint32_t> processes) {
+  MappedFiles all;
+  for (const auto process : processes) {
+    auto files = co_await find_one(process);
+    all.shared.merge(files.shared);
+    all.writable.merge(files.writable);
+    all.is_complete = all.is_complete && files.is_complete;
+  }
+  co_return all;
 }
 
 }  // namespace chordfs::mount

@@ -17,6 +17,7 @@ struct SystemCall {
   bool is_rename() const;
   bool is_ftruncate() const;
   bool opens_by_handle() const;
+  bool adds_below_descriptor() const;
   bool sets_ofd_lock() const;
 };
 

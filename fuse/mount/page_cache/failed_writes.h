@@ -31,7 +31,13 @@ class FailedWrites {
     // A write that a signal has ended is still served.
     return writing_.contains(handle) || (failed && runtime_.now() < failed.mapped() + kTruncatedWithin);
   }
-  void released(Handle handle) { failed_at_.erase(handle); }
+  void note_written(Handle handle, std::uint64_t end) { ends_[handle] = end; }
+  /// Returns where the handle's last successful write has ended.
+  std::uint64_t written_to(Handle handle) const { return ends_.contains(handle) ? ends_.at(handle) : 0; }
+  void released(Handle handle) {
+    failed_at_.erase(handle);
+    ends_.erase(handle);
+  }
 
  private:
   /// The kernel first waits for the other parts of the write.
@@ -40,6 +46,7 @@ class FailedWrites {
   Runtime& runtime_;
   std::multiset<Handle> writing_;
   std::map<Handle, Time> failed_at_;
+  std::map<Handle, std::uint64_t> ends_;
 };
 
 }  // namespace chordfs::mount

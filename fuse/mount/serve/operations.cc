@@ -160,9 +160,10 @@ awaitable<void> Operations::make(Request request, Ino dir, std::string name, New
   request.entry(made);
 }
 
-/// An NFS client would pass ENOENT on, although the path may lead to a new directory.
+/// An NFS server names the directory by a descriptor. Its client would pass ENOENT on, although the path may lead to a
+/// new directory.
 awaitable<void> Operations::fail_to_add(Request request, Ino dir, Error error) {
-  if (error.code == Errc::not_found)
+  if (error.code == Errc::not_found && system_call_of(request.process()).value_or(SystemCall()).adds_below_descriptor())
     if (const auto attr = co_await files_.get_attributes(dir); attr && attr->nlink() == 0)
       co_return request.finish(ESTALE);
   request.fail(error);

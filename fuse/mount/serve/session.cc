@@ -18,7 +18,6 @@
 #include <cstring>
 #include <utility>
 
-#include "fuse/mount/caller/mappings.h"
 #include "fuse/mount/kernel/newer_protocol.h"
 #include "fuse/mount/kernel/private_device.h"
 #include "proto/base/check.h"
@@ -175,7 +174,8 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   target_.device = device;
   target_.trace.start(device_);
   operations_.start(device_);
-  files_.find_mappings_with(std::bind_front(&Session::find_mappings, this));
+  mappings_.emplace(runtime_, device_, std::bind_front(&Invalidator::call, &invalidator_));
+  files_.find_mappings_with(std::bind_front(&ProcessMappings::find, &*mappings_));
   files_.before_confirming_releases([this] { return wait_for_queued_requests(); });
   if (files_.client().timeout() > 0s) interrupted_calls_.start(device);
   if (kept_.resumes()) {
@@ -234,13 +234,6 @@ awaitable<void> Session::wait_for_queued_requests() {
     if (!is_readable && std::ranges::count_if(buffer_.unanswered(), may_be_background) < kBackgroundMax) break;
     co_await runtime_.sleep(1ms);
   }
-}
-
-awaitable<MappedFiles> Session::find_mappings(std::vector<std::uint32_t> processes) {
-  const auto found = std::make_shared<MappedFiles>(MappedFiles{.is_complete = false});
-  std::function<void()> look = [found, processes, device = device_] { *found = files_mapped_by(processes, device); };
-  co_await invalidator_.call(std::move(look));
-  co_return *found;
 }
 
 awaitable<Problem> Session::ready() {

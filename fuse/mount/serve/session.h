@@ -14,6 +14,7 @@
 #include <thread>
 #include <vector>
 
+#include "fuse/mount/caller/mappings.h"
 #include "fuse/mount/kernel/kernel_inodes.h"
 #include "fuse/mount/kernel/libfuse.h"
 #include "fuse/mount/page_cache/invalidator.h"
@@ -60,7 +61,6 @@ class Session {
 
   awaitable<void> read_requests();
   awaitable<void> wait_for_queued_requests();
-  awaitable<MappedFiles> find_mappings(std::vector<std::uint32_t> processes);
   /// `polls`: the last request was answered at once, so its program is about to bring the next.
   ReceiveBuffer::Served serve_next(bool polls, int& error);
 
@@ -80,6 +80,7 @@ class Session {
   Target target_;
   std::string path_;
   std::string device_;  ///< "MAJOR:MINOR" of this mount.
+  std::optional<ProcessMappings> mappings_;
   fuse_session* session_ = nullptr;
   std::optional<asio::posix::stream_descriptor> requests_;  ///< The device, to wait for.
   std::thread unmounter_;
