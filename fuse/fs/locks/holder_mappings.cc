@@ -17,7 +17,7 @@ awaitable<bool> HolderMappings::may_have_mapped(Ino locked) {
   const auto last = std::ranges::max_element(holders->second, {}, [](const auto& holder) { return holder.second; });
   std::vector<std::uint32_t> processes(1, last->first);
   const auto find = find_;
-  const auto mapped = co_await find(std::move(processes));
+  const auto mapped = co_await find(std::move(processes), locked);
   if (mapped.is_complete || !holders_.contains(locked)) co_return mapped.writable.contains(locked);
   auto& guessed_at = guessed_at_.try_emplace(locked, Time::min()).first->second;
   if (core_.runtime().now() < guessed_at + kGuessEvery) co_return false;
@@ -36,7 +36,7 @@ awaitable<Result<void>> HolderMappings::write_back(Ino locked) {
     std::vector<std::uint32_t> processes;
     for (const auto& [process, note] : holders->second) processes.push_back(process);
     const auto find = find_;
-    const auto mapped = co_await find(std::move(processes));
+    const auto mapped = co_await find(std::move(processes), 0);
     for (const auto ino : mapped.shared) {
       const auto file = core_.inodes.find(ino);
       if (ino == locked || !file || file->write_handles == 0) continue;

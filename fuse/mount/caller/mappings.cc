@@ -33,7 +33,7 @@ MappedFiles parse_mappings(std::string_view maps, std::string_view device) {
   return files;
 }
 
-awaitable<MappedFiles> ProcessMappings::find_one(std::uint32_t process) {
+awaitable<MappedFiles> ProcessMappings::find_one(std::uint32_t process, Ino repeated_for) {
   constexpr Duration kKnownFor = 1s;
   const auto pid = static_cast<pid_t>(process);
   const auto memory = text_of(proc_path(pid, "statm"));
@@ -41,7 +41,7 @@ awaitable<MappedFiles> ProcessMappings::find_one(std::uint32_t process) {
   // A process that has ended has written its pages back.
   if (size.empty() || size == "0")
     co_return MappedFiles{.is_complete = size == "0" || (pid > 0 && ::kill(pid, 0) != 0 && errno == ESRCH)};
-  if (const auto* known = known_.find(process);
+  if (const auto* known = known_.find({process, repeated_for});
       known != nullptr && known->size == size && runtime_.now() < known->until)
     co_return known->files;
   const auto files = std::make_shared<MappedFiles>(MappedFiles{.is_complete = false});
@@ -49,14 +49,14 @@ awaitable<MappedFiles> ProcessMappings::find_one(std::uint32_t process) {
     if (const auto maps = text_of(proc_path(pid, "maps")); !maps.empty()) *files = parse_mappings(maps, device);
   };
   co_await apart_(std::move(read));
-  known_.put(process, {std::move(size), runtime_.now() + kKnownFor, *files});
+  if (repeated_for != 0) known_.put({process, repeated_for}, {std::move(size), runtime_.now() + kKnownFor, *files});
   co_return *files;
 }
 
-awaitable<MappedFiles> ProcessMappings::find(std::vector<std::uint32_t> processes) {
+awaitable<MappedFiles> ProcessMappings::find(std::vector<std::uint32_t> processes, Ino repeated_for) {
   MappedFiles all;
   for (const auto process : processes) {
-    auto files = co_await find_one(process);
+    auto files = co_await find_one(process, repeated_for);
     all.shared.merge(files.shared);
     all.writable.merge(files.writable);
     all.is_complete = all.is_complete && files.is_complete;

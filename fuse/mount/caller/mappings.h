@@ -1,6 +1,6 @@
 #pragma once
-// ProcessMappings finds in /proc which files processes have mapped. A list can have thousands of lines, so it is read
-// again only if the process's address space has changed its size, or after a second.
+// ProcessMappings finds in /proc which files processes have mapped. A list can have thousands of lines, so for
+// repeated unlocks of one file it is read again only if the address space has changed its size, or after a second.
 //
 // Owner: Session. Thread: the Runtime's. Limits: kProcessesMax lists are kept.
 
@@ -26,7 +26,7 @@ class ProcessMappings {
   ProcessMappings(Runtime& runtime, std::string device, Apart apart)
       : runtime_(runtime), device_(std::move(device)), apart_(std::move(apart)) {}
 
-  awaitable<MappedFiles> find(std::vector<std::uint32_t> processes);
+  awaitable<MappedFiles> find(std::vector<std::uint32_t> processes, Ino repeated_for);
 
  private:
   struct Known {
@@ -36,12 +36,12 @@ class ProcessMappings {
   };
   static constexpr std::size_t kProcessesMax = 1024;
 
-  awaitable<MappedFiles> find_one(std::uint32_t process);
+  awaitable<MappedFiles> find_one(std::uint32_t process, Ino repeated_for);
 
   Runtime& runtime_;
   const std::string device_;
   const Apart apart_;
-  Lru<std::uint32_t, Known> known_{kProcessesMax};
+  Lru<std::pair<std::uint32_t, Ino>, Known> known_{kProcessesMax};
 };
 
 }  // namespace chordfs::mount
