@@ -12,7 +12,9 @@ arcs=4
 start_ring a
 export CHORDFS_VIA
 CHORDFS_VIA=$(peer a)
-chordfs mkdir /volumes
+mount_ring owner a
+install -d -o $host_root -g $host_root "$(at owner)/volumes"
+unmount_ring owner
 volumes=$(at volumes)
 mkdir "$volumes"
 
