@@ -178,6 +178,7 @@ awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::
   // A partial unlock can be refused, and a mapping may be dirty again.
   const bool may_merge = all && !inode->locks.is_mapped() && file->usable();
   WriteBehind::Unlock merged{step};
+  const auto grants = inode->locks.grants();
   if (const auto locked_after = inode->locks.take_exclusive())
     history_.note_unlock(inode->ino, inode->writing.last_change() > *locked_after);
   CO_TRY_VOID(co_await writes_.commit(inode, WriteBehind::After::done, may_merge ? &merged : nullptr));
@@ -186,7 +187,7 @@ awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::
     step.mutable_lock()->set_mapped(inode->locks.is_mapped());
     CO_TRY_VOID(co_await send(file, std::move(step)));
   }
-  if (all) inode->locks.forget(owner);
+  if (all) inode->locks.released(owner, grants);
   co_return Result<void>();
 }
 
@@ -202,10 +203,11 @@ awaitable<Result<void>> FileLocks::give_up(std::shared_ptr<InodeState> inode, Lo
   if (session != core_.session.number()) co_return Result<void>();
   wire::Step step;
   *step.mutable_set_lock() = whole_file(inode->ino, owner);
+  const auto grants = inode->locks.grants();
   auto answer = co_await core_.metadata.transact_data(transaction_of(core_.client, inode->ino, std::move(step)));
   // With the session, or the inode, the lock has gone as well.
   if (!answer && answer.code() != Errc::session_closed && answer.code() != Errc::bad_handle) co_return answer.error();
-  if (session == core_.session.number()) inode->locks.forget(owner);
+  if (session == core_.session.number()) inode->locks.released(owner, grants);
   co_return Result<void>();
 }
 

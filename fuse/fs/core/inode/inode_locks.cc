@@ -58,6 +58,14 @@ void InodeLocks::forget(LockOwner owner) {
   owners_everywhere_ -= owners_.erase(owner);
 }
 
+void InodeLocks::released(LockOwner owner, std::uint64_t grants_before) {
+  const auto found = owners_.find(owner);
+  if (found == owners_.end()) return;
+  auto& held = found->second;
+  held.granted = held.last_grant > grants_before;
+  if (held.through.empty() || (!held.granted && held.asking == 0)) forget(owner);
+}
+
 bool InodeLocks::was_granted(LockOwner owner) const {
   const auto held = owners_.find(owner);
   return held != owners_.end() && held->second.granted;
@@ -71,10 +79,12 @@ void InodeLocks::asked(LockOwner owner, Answer answer) {
   auto held = owners_.find(owner);
   if (held == owners_.end()) return;  // Lost with the session.
   --held->second.asking;
-  if (answer == Answer::granted_perhaps)
+  if (answer == Answer::granted_perhaps) {
     held->second.granted = true;
-  else if (!held->second.granted && held->second.asking <= 0)
+    held->second.last_grant = ++grants_;
+  } else if (!held->second.granted && held->second.asking <= 0) {
     forget(owner);
+  }
 }
 
 std::vector<LockOwner> InodeLocks::closed(const OpenFile* handle) {

@@ -44,6 +44,10 @@ class InodeLocks {
   void asked(LockOwner owner, Answer answer);
   /// The owner has given up all its locks.
   void forget(LockOwner owner);
+  /// The same after an unlock at the arc that was sent at this count of grants(). The owner stays if another of its
+  /// threads still asks, or was answered since: the arc may grant that lock after the unlock.
+  void released(LockOwner owner, std::uint64_t grants_before);
+  std::uint64_t grants() const { return grants_; }
   /// A handle is closed. Returns the owners that have locked through it, and through none that is still open.
   std::vector<LockOwner> closed(const OpenFile* handle);
   /// All locks are lost, by a revocation or with the session. An owner that still asks may get its lock afterwards.
@@ -95,6 +99,7 @@ class InodeLocks {
     std::set<Handle> through;  ///< Handles that it locked through and that are still open.
     bool granted = false;
     int asking = 0;
+    std::uint64_t last_grant = 0;
     Memo memo;
   };
   Held& note(LockOwner owner, const OpenFile* through);
@@ -105,7 +110,7 @@ class InodeLocks {
   std::size_t& owners_everywhere_;
   std::map<LockOwner, Held> owners_;  ///< Each was granted something, or asks.
   std::optional<KeptLocks> kept_;
-  std::uint64_t kept_under_ = 0;
+  std::uint64_t kept_under_ = 0, grants_ = 0;
   std::uint32_t revocations_ = 0;
   Time confirmed_ = Time::min();
   wire::FileLock::Type kept_type_ = wire::FileLock::EXCLUSIVE;

@@ -55,6 +55,19 @@ TEST_F(InodeLocksTest, ARefusalWaitsForWhatElseTheOwnerAsks) {
   EXPECT_TRUE(locks.was_granted(kProgram));
 }
 
+TEST_F(InodeLocksTest, AnUnlockDoesNotForgetWhatAnotherThreadAsksFor) {
+  for (const bool is_granted_first : {false, true}) {
+    locks.asks(kProgram, &first);
+    const auto grants = locks.grants();
+    if (is_granted_first) locks.asked(kProgram, Answer::granted_perhaps);
+    locks.released(kProgram, grants);
+    if (!is_granted_first) locks.asked(kProgram, Answer::granted_perhaps);
+    EXPECT_TRUE(locks.was_granted(kProgram));
+    locks.released(kProgram, locks.grants());
+    EXPECT_TRUE(locks.none());
+  }
+}
+
 TEST_F(InodeLocksTest, TheLastHandleLeavesItsOwners) {
   for (const auto* handle : {&first, &second}) {
     locks.asks(kProgram, handle);
