@@ -23,6 +23,17 @@ bool SystemCall::is_ftruncate() const {
   return number == SYS_ftruncate;
 }
 
+bool SystemCall::is_write() const {
+  return number == SYS_write || number == SYS_pwrite64 || number == SYS_writev || number == SYS_pwritev ||
+         number == SYS_pwritev2;
+}
+
+bool SystemCall::is_lseek() const {
+  // This is _llseek of i386 and 32-bit Arm. The 64-bit calls of that number concern priorities, and reach no file.
+  constexpr std::int64_t kCompatLlseek = 140;
+  return number == SYS_lseek || number == kCompatLlseek;
+}
+
 bool SystemCall::opens_by_handle() const {
   return number == SYS_open_by_handle_at;
 }

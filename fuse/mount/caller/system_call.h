@@ -16,6 +16,8 @@ struct SystemCall {
 
   bool is_rename() const;
   bool is_ftruncate() const;
+  bool is_write() const;
+  bool is_lseek() const;
   bool opens_by_handle() const;
   bool adds_below_descriptor() const;
   bool sets_ofd_lock() const;

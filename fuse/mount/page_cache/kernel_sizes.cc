@@ -108,7 +108,7 @@ awaitable<Result<void>> KernelSizes::lower_for_reply(const wire::Attr& attr, pid
   if (!files_.is_writable(ino) || is_own_thread(thread)) co_return Result<void>();
   // lseek(2) holds the inode's lock itself, and needs the reply's size.
   const auto call = names_handle ? system_call_of(thread) : std::nullopt;
-  if (call && call->number == SYS_lseek) co_return Result<void>();
+  if (call && call->is_lseek()) co_return Result<void>();
   if (co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax})) co_return Result<void>();
   // This may be an lseek(2), which would explain a probe that is still waiting.
   if (names_handle && !call) co_return lowering_.contains(ino) ? Result<void>() : refuse_lock_holder(ino);

@@ -197,8 +197,10 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
 
 awaitable<Result<void>> Operations::check_truncation(const Request& request, Ino ino, Handle handle,
                                                      std::uint64_t size) {
-  if (!failed_writes_.take(handle)) co_return Result<void>();
-  if (const auto call = system_call_of(request.process()); call && call->is_ftruncate()) co_return Result<void>();
+  const bool has_failed = failed_writes_.take(handle);
+  const auto call = system_call_of(request.process()).value_or(SystemCall());
+  // A write from a bad buffer fails before the mount hears of it.
+  if (call.is_ftruncate() || (!has_failed && !call.is_write())) co_return Result<void>();
   CO_TRY(const auto attr, co_await files_.get_attributes(ino));
   const auto file = files_.open_state(ino);
   if (attr.size() == size || attr.size() == failed_writes_.written_to(handle) || (file && !file->has_changed))

@@ -25,6 +25,16 @@ TEST(SystemCalls, BothFormsOfRenameatAreRenames) {
     EXPECT_EQ(parse_system_call(fmt::format("{} 0 0 0 0 0 0", call))->is_rename(), call != SYS_linkat);
 }
 
+TEST(SystemCalls, EveryFormOfWriteIsAWrite) {
+  for (const long call : {SYS_write, SYS_pwrite64, SYS_writev, SYS_pwritev, SYS_pwritev2, SYS_ftruncate})
+    EXPECT_EQ(SystemCall{.number = call}.is_write(), call != SYS_ftruncate);
+}
+
+TEST(SystemCalls, A32BitProgramSeeksByAnotherNumber) {
+  for (const long call : {long{SYS_lseek}, 140L, long{SYS_readv}})
+    EXPECT_EQ(SystemCall{.number = call}.is_lseek(), call != SYS_readv);
+}
+
 }  // namespace
 }  // namespace chordfs::mount
 
