@@ -80,8 +80,10 @@ void KernelInodes::listed(Ino dir, std::string_view page) {
   while (page.size() >= FUSE_NAME_OFFSET_DIRENTPLUS) {
     std::memcpy(&entry, page.data(), FUSE_NAME_OFFSET_DIRENTPLUS);
     const auto name = page.substr(FUSE_NAME_OFFSET_DIRENTPLUS, entry.dirent.namelen);
-    if (const auto& out = entry.entry_out; out.nodeid != 0)
+    if (const auto& out = entry.entry_out; out.nodeid != 0) {
       looked_up(out.nodeid, dir, name, S_ISDIR(out.attr.mode) ? out.generation : 0, out.attr.size);
+      note_owner(out.nodeid, out.attr.uid);
+    }
     page.remove_prefix(std::min<std::size_t>(page.size(), FUSE_DIRENTPLUS_SIZE(&entry)));
   }
 }
@@ -109,6 +111,15 @@ void KernelInodes::forgotten(Ino ino, std::uint64_t references) {
 void KernelInodes::note_size(Ino ino, std::uint64_t size) {
   if (const auto found = inodes_.find(ino); found != inodes_.end())
     found->second.size_max = std::max(found->second.size_max, size);
+}
+
+void KernelInodes::note_owner(Ino ino, std::uint32_t uid) {
+  if (const auto found = inodes_.find(ino); found != inodes_.end()) found->second.owner = uid;
+}
+
+bool KernelInodes::has_other_owner(Ino ino, std::uint32_t uid) const {
+  const auto found = inodes_.find(ino);
+  return found != inodes_.end() && found->second.owner.value_or(uid) != uid;
 }
 
 std::uint64_t KernelInodes::size_max(Ino ino) const {

@@ -17,6 +17,7 @@
 #include <boost/unordered/unordered_map.hpp>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -76,6 +77,10 @@ class KernelInodes {
   bool refers_to(Ino ino) const { return inodes_.contains(ino); }
   /// A reply or a notification may have raised the kernel's size to this. A smaller one may have been ignored.
   void note_size(Ino ino, std::uint64_t size);
+  /// A reply has named this owner, as the mount's user namespace numbers it.
+  void note_owner(Ino ino, std::uint32_t uid);
+  /// Returns true if the last reply is known to have named another owner.
+  bool has_other_owner(Ino ino, std::uint32_t uid) const;
   /// The kernel's size is known to be no larger than this.
   void set_size_max(Ino ino, std::uint64_t size);
   /// The kernel's size is at most this, unless an earlier worker gave it a larger one.
@@ -107,6 +112,7 @@ class KernelInodes {
     std::uint64_t references : 63 = 0;
     bool is_inherited : 1 = false;
     std::uint64_t size_max = 0;
+    std::optional<std::uint32_t> owner;
   };
   struct Dentry {
     Ino ino = 0;

@@ -112,6 +112,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
     if (may_raise) co_await sizes_.raise(ino, false);
     inodes_.note_size(ino, attr->size());
   }
+  if (attr) inodes_.note_owner(ino, stat_of(*attr).st_uid);
   request.attributes(attr, attr ? files_.entry_timeout(*attr) : Duration(), shown_as(ino));
 }
 
@@ -125,7 +126,7 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
     if (!co_await check_access(request, ino, W_OK)) co_return;
   if (set.size) direct_reads_.truncated(ino);
   if (set.mode || set.uid || set.gid || set.atime || set.mtime)
-    if (auto may = co_await check_owner(ino); !may) co_return request.fail(may.error());
+    if (auto may = co_await check_owner(request, ino); !may) co_return request.fail(may.error());
   // The later write-back of a mapped page would move the time again. A truncation keeps the kernel from writing back.
   if (set.mtime && !set.size && files_.is_writable(ino)) co_await invalidator_.drop_pages_if_any(ino);
   auto attr = co_await files_.set_attributes(ino, set, request.number());
@@ -143,6 +144,7 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
   // The kernel never ignores this reply.
   if (attr && set.size) inodes_.set_size_max(ino, attr->size());
   if (attr && !set.size) inodes_.note_size(ino, attr->size());
+  if (attr) inodes_.note_owner(ino, stat_of(*attr).st_uid);
   request.attributes(attr);
 }
 
@@ -539,7 +541,7 @@ awaitable<void> Operations::list_xattrs(Request request, Ino ino, std::size_t ro
 awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name, std::string value, SetXattr how) {
   if (name.starts_with(kUserXattrs)) {
     if (!co_await check_access(request, ino, W_OK)) co_return;
-  } else if (auto may = co_await check_owner(ino); !may) {
+  } else if (auto may = co_await check_owner(request, ino); !may) {
     co_return request.fail(may.error());
   }
   const bool access = name == kAccessAcl;
@@ -560,7 +562,7 @@ awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name
 awaitable<void> Operations::remove_xattr(Request request, Ino ino, std::string name) {
   if (name.starts_with(kUserXattrs)) {
     if (!co_await check_access(request, ino, W_OK)) co_return;
-  } else if (auto may = co_await check_owner(ino); !may) {
+  } else if (auto may = co_await check_owner(request, ino); !may) {
     co_return request.fail(may.error());
   }
   request.finish(co_await files_.remove_xattr(ino, std::move(name), request.number()));

@@ -127,8 +127,8 @@ class Operations {
   void reply_written(Request& request, std::size_t size);
   /// Replies to a call that may have had the file's pages dropped in the background.
   awaitable<void> finish(Request request, Ino ino, Result<void> done);
-  /// In a user namespace: that an owner who does not exist there keeps what only an owner may do (owners.h).
-  awaitable<Result<void>> check_owner(Ino ino);
+  /// Guards what only an owner may do, where the kernel knows a former owner, or a false one (owners.h).
+  awaitable<Result<void>> check_owner(const Request& request, Ino ino);
   static Result<void> check_owner(const wire::Attr& attr);
   /// The same of a name that is to go from a sticky directory.
   awaitable<Result<void>> check_sticky(Ino dir, std::string name);

@@ -2,6 +2,7 @@
 #include <linux/capability.h>
 
 #include "fuse/mount/caller/caller_mounts.h"
+#include "fuse/mount/kernel/attributes.h"
 #include "fuse/mount/kernel/owners.h"
 #include "fuse/mount/serve/operations.h"
 
@@ -44,10 +45,16 @@ Result<void> Operations::check_owner(const wire::Attr& attr) {
   return Error{Errc::not_permitted, "the file's owner does not exist in this user namespace"};
 }
 
-awaitable<Result<void>> Operations::check_owner(Ino ino) {
-  if (owners().same()) co_return Result<void>();
+awaitable<Result<void>> Operations::check_owner(const Request& request, Ino ino) {
+  const auto caller = recent_uid(request);
+  if (owners().same() && caller == 0) co_return Result<void>();
   CO_TRY(auto attr, co_await files_.get_attributes(ino));
-  co_return check_owner(attr);
+  CO_TRY_VOID(check_owner(attr));
+  // For a call on a descriptor the kernel checks its cached owner, however old that is.
+  const auto owner = stat_of(attr).st_uid;
+  if (!inodes_.has_other_owner(ino, owner) || caller == owner || is_capable(request.rights(), CAP_FOWNER, &attr))
+    co_return Result<void>();
+  co_return Error{Errc::not_permitted, "another mount has given the file to another owner"};
 }
 
 awaitable<Result<Acl>> Operations::acl_of(wire::Attr attr) {

@@ -27,6 +27,13 @@ if [ "$(id -u)" -eq 0 ]; then
     [ $way = lookup ] || ls "$other/$way" >/dev/null
     fails_saying 'Permission denied' as_user cat "$other/$way/new/file"
   done
+
+  step "a former owner cannot change the mode through a descriptor"
+  install -o 1234 /dev/null "$one/taken"
+  {
+    chown 0 "$one/taken"
+    fails_saying 'not permitted' as_user /usr/bin/python3 -c 'import os; os.fchmod(3, 0o4777)'
+  } 3<"$other/taken"
 fi
 
 step "a restored hard link leads into a delegated directory"
