@@ -45,7 +45,7 @@ awaitable<Result<void>> RealVolume::open(std::string marker) {
     if (found.marker && found.marker != marker)
       return {Errc::not_permitted, directory_.string() + " is a different disk than the one this node used there"};
     if (!found.marker) TRY_VOID(write_durably(directory_ / kDiskMarker, marker + "\n"));
-    TRY(marker_inode_, marker_inode());
+    TRY(marker_id_, marker_id());
     pool_ = pool_of(directory_.string());
     keep_from_others(directory_);
     TRY_VOID(create_directories_durably(directory_ / "blocks"));
@@ -57,9 +57,9 @@ awaitable<Result<void>> RealVolume::set_owner(std::string owner) {
   return call_in<void>(writers_, executor_, "", [this, owner = std::move(owner)]() -> Result<void> {
     TRY(const auto found, look());
     if (!found.marker) return os_error(ENOENT, (directory_ / kDiskMarker).string());
-    marker_inode_ = 0;
+    marker_id_ = 0;
     auto written = write_durably(directory_ / kDiskMarker, *found.marker + "\n" + owner + "\n");
-    TRY(marker_inode_, marker_inode());
+    TRY(marker_id_, marker_id());
     return written;
   });
 }
@@ -69,19 +69,20 @@ void RealVolume::close_files() {
   readers_.add({"", [this] { files_.close_files(); }, [] {}});
 }
 
-Result<std::uint64_t> RealVolume::marker_inode() const {
+Result<std::uint64_t> RealVolume::marker_id() const {
   struct stat status{};
   if (::stat((directory_ / kDiskMarker).c_str(), &status) != 0)
     return os_error(errno, (directory_ / kDiskMarker).string());
-  return status.st_ino;
+  // Two disks that were formatted alike give their markers the same inode number.
+  return status.st_ino ^ (std::uint64_t{status.st_dev} << 32U);
 }
 
 /// A node that adopts the disk replaces its marker, and this one may only have been frozen.
 Result<void> RealVolume::check_marker() const {
-  const auto expected = marker_inode_.load();
-  TRY(const auto inode, marker_inode());
+  const auto expected = marker_id_.load();
+  TRY(const auto found, marker_id());
   // In the other two cases this node is replacing it.
-  if (inode == expected || expected == 0 || expected != marker_inode_) return {};
+  if (found == expected || expected == 0 || expected != marker_id_) return {};
   return {Errc::io_error, (directory_ / kDiskMarker).string() + " was replaced"};
 }
 

@@ -30,14 +30,14 @@ class RealVolume final : public ExtraVolume {
 
  private:
   Result<VolumeProbe> look() const;
-  Result<std::uint64_t> marker_inode() const;
+  Result<std::uint64_t> marker_id() const;
   Result<void> check_marker() const;
   Result<FreeSpace> free_space() const;
 
   const asio::any_io_executor executor_;
   const std::filesystem::path directory_;
   FileDirectory files_;
-  std::atomic<std::uint64_t> pool_ = 0, marker_inode_ = 0;
+  std::atomic<std::uint64_t> pool_ = 0, marker_id_ = 0;
   WorkerPool readers_{kReadThreadsMax}, writers_{kWriteThreadsMax};
 };
 
