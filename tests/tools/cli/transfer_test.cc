@@ -55,6 +55,16 @@ TEST_F(CliTransfer, WhatIsPutIsGot) {
   EXPECT_EQ(get(a.ino(root, "f"), kPieceBytes), bytes.substr(kPieceBytes));
 }
 
+TEST_F(CliTransfer, ASourceThatShrinksIsNotPaddedWithZeros) {
+  const auto path = local("f", pattern(3 * kPieceBytes));
+  auto source = LocalSource::open(world.runtime(), path);
+  ASSERT_TRUE(source);
+  ASSERT_TRUE(a.run(source->next()));
+  std::filesystem::resize_file(path, 0);
+  ASSERT_TRUE(a.run(source->next()));
+  EXPECT_EQ(source->end(), kPieceBytes);
+}
+
 TEST_F(CliTransfer, EmptyFile) {
   ASSERT_TRUE(put(local("f", ""), "f"));
   EXPECT_EQ(get(a.ino(root, "f")), "");

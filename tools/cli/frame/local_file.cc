@@ -116,11 +116,11 @@ std::optional<std::uint64_t> LocalSource::size() const {
 
 void LocalSource::skip_hole() {
   auto data = lseek(file_.number(), static_cast<off_t>(offset_), SEEK_DATA);
-  // ENXIO: a hole up to the end. Anything else: no such file system.
+  // ENXIO means a hole up to the end, which is earlier if the file has shrunk. Other errors mean no support for holes.
   if (data >= 0)
     offset_ = static_cast<std::uint64_t>(data);
-  else if (errno == ENXIO && static_cast<std::uint64_t>(status_.st_size) > offset_)
-    offset_ = static_cast<std::uint64_t>(status_.st_size);
+  else if (struct stat now{}; errno == ENXIO && fstat(file_.number(), &now) == 0)
+    offset_ = std::max(offset_, static_cast<std::uint64_t>(std::min(now.st_size, status_.st_size)));
 }
 
 awaitable<Result<std::optional<LocalSource::Piece>>> LocalSource::next() {
