@@ -232,7 +232,12 @@ class ClassWalk {
     }
     if (full_[wanted] && class_of(attr) != wanted) co_return Error{Errc::disk_full, {}};
     CO_TRY_VOID(co_await set_class(attr, wanted));
-    if (attr.allocated() == 0) co_return Result<void>();
+    if (attr.allocated() == 0) {
+      // The file may have got blocks of its former class since it was listed.
+      CO_TRY(const auto now,
+             class_of(attr) == wanted ? Result<wire::Attr>(attr) : co_await files_.get_attributes(attr.ino()));
+      if (now.allocated() == 0) co_return Result<void>();
+    }
     co_return co_await files_.migrate(
         attr.ino(), {.before_copy = std::bind_front(&ClassWalk::before_copy, this), .moved = [&](std::uint64_t bytes) {
                        moved += bytes;
