@@ -85,10 +85,13 @@ class Run {
         name_(shared.name),
         anchors_(shared.anchors),
         entrance_(entrance),
-        signals_(runtime.executor(), SIGINT, SIGTERM, SIGHUP),
+        signals_(runtime.executor(), SIGINT, SIGTERM),
         ring_(runtime, entrance.nodes),
         tasks_(runtime) {
     ring_.guard.speak_plain(shared.plain);
+    // nohup(1) has set it to be ignored.
+    if (struct sigaction action{}; sigaction(SIGHUP, nullptr, &action) != 0 || action.sa_handler != SIG_IGN)
+      signals_.add(SIGHUP);
   }
 
   awaitable<Result<int>> all(const KeyWork& work, const Afterwards& afterwards) {
