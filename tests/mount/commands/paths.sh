@@ -30,6 +30,7 @@ CHORDFS_VIA=$(peer a)
 export CHORDFS_VIA
 fails_saying 'leads out of the mounted ring' chordfs rm -r "$m/out/file"
 fails_saying 'symbolic link outside' chordfs rm -r "$work/link"
+for dots in . .. ../; do fails_saying 'cannot be removed or moved' chordfs rm -r "$volume/data/$dots"; done
 fails_saying 'a path is empty' chordfs snapshot restore '' any
 fails_saying 'give /' chordfs snapshot restore . any
 [[ $(cd "$work/local" && chordfs du data 2>&1) = *'data is not in a mounted ring, so it is taken as /data'* ]] || fail "a relative path is taken silently"

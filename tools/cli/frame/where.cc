@@ -93,6 +93,11 @@ std::optional<Anchor> anchor_of(const LocalPath& path, const MountEntry& mount) 
   return anchor;
 }
 
+bool is_unreachable(const std::string& directory) {
+  const Descriptor file(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  return !file.valid() && errno != EACCES;
+}
+
 std::string via_of(const MountEntry& mount) {
   constexpr std::string_view kPrefix = "chordfs:";
   // mount(8) passes on the first field of fstab, where a host may be called chordfs too.
@@ -138,18 +143,26 @@ Result<Where> where(const std::string& typed, Means means) {
   if (means == Means::link_to_change && !link_is_in_ring)
     return wrong(fmt::format("it is a symbolic link outside the ring: if you mean its target, use {}",
                              shell_word(target.string())));
+  if (const auto last = (name.empty() ? absolute.parent_path() : absolute).filename();
+      means == Means::link_to_change && (last == "." || last == ".."))
+    return wrong(fmt::format("'.' and '..' cannot be removed or moved: if you mean that directory, use {}",
+                             shell_word(target.string())));
   if (mount->root.ends_with("//deleted"))
     return wrong("the path is on a mount whose root directory was removed from the ring");
 
   auto in_ring = path_in_ring(path, *mount);
   if (typed.ends_with('/') && !in_ring.ends_with('/')) in_ring += '/';
   const auto via = via_of(*mount);
-  const bool via_is_certain = via.contains(':') || via.find_first_not_of("0123456789,") == std::string::npos;
+  auto anchor = anchor_of(path, *mount);
+  // Without an answer from the mount, nothing would show that the default node belongs to another ring.
+  const bool is_mount_down = !anchor || (anchor->ring.empty() && is_unreachable(anchor->local));
+  const bool via_is_certain =
+      is_mount_down || via.contains(':') || via.find_first_not_of("0123456789,") == std::string::npos;
   return Where{.path = std::move(in_ring),
                .in_mount = true,
                .via = via,
                .via_is_certain = via_is_certain,
-               .anchor = anchor_of(path, *mount)};
+               .anchor = std::move(anchor)};
 }
 
 namespace {
