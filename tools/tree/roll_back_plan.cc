@@ -162,7 +162,7 @@ class RollBackPlanner {
     CO_TRY_VOID(check_flags(today, path));
     if (plan_.links.contains(then.ino())) CO_TRY_VOID(check_flags(then, path));
     const auto freed = file.replaces ? freed_by(today) : wire::Amount();
-    for (auto* sum : {&balances_[index], &by_class_[class_of(today)]}) sum->replaced = sum->replaced + freed;
+    balances_[index].replaced = balances_[index].replaced + freed;
     if (is_first)
       for (auto* sum : {&balances_[index], &by_class_[classes_[index]]})
         sum->added = sum->added + wire::amount_of(used_bytes(then), 1);
@@ -234,9 +234,8 @@ class RollBackPlanner {
         if (class_tag(classes, other) == class_tag(classes, number)) all += balance;
       CO_TRY(const auto space, co_await files_.client().recent_space(number));
       const auto needed = all.added.bytes() - all.removed.bytes();
+      // A replaced file frees nothing for certain, because it may share its blocks with the snapshot.
       if (std::cmp_less_equal(needed, space.bytes_free)) continue;
-      plan_.is_tight = true;
-      if (std::cmp_less_equal(needed - all.replaced.bytes(), space.bytes_free)) continue;
       co_return Error{
           Errc::disk_full,
           fmt::format("{} have to be copied, but {} has only {} free: add nodes or remove files. Nothing was changed",

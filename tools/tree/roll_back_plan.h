@@ -39,7 +39,7 @@ struct RollBackPlan {
   std::vector<Directory> directories;
   /// Of the snapshot's files with several names, these are there unchanged, with these inodes of today.
   std::map<Ino, Ino> links;
-  /// There is no room for a file beside the one that it replaces, so these go first.
+  /// A quota has no room for a file beside the one that it replaces, so these go first.
   bool is_tight = false;
   std::uint64_t unchanged = 0;
 };
