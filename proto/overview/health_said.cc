@@ -209,8 +209,8 @@ void add_broken_links(Health& health) {
     if (node.answers) answering[node.at.text()] = node.node;
   std::set<std::pair<std::string, std::string>> broken;
   for (const auto& link : health.partial_failures)
-    if (link.kind == PartialFailure::Kind::broken_link && answering.contains(link.node) &&
-        answering.contains(link.peer))
+    if ((link.kind == PartialFailure::Kind::broken_link || link.kind == PartialFailure::Kind::drops_large_packets) &&
+        answering.contains(link.node) && answering.contains(link.peer))
       broken.insert(std::minmax(answering[link.node], answering[link.peer]));
   for (const auto& [one, other] : broken) {
     ArcHealth::BrokenLink link{.one = one, .other = other, .relays = {}};
