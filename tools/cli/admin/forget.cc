@@ -41,6 +41,9 @@ awaitable<Result<int>> forget(RingClient& client, std::string typed, bool force)
   CO_TRY(const auto lost, find_lost(look.health, typed));
   if (look.health.may_lack_data() && !force && !is_confirmed(lost))
     co_return Error{Errc::not_permitted, printable(lost.at.text()) + " is not forgotten: start it, or adopt its disks"};
+  // This comes first, because an interrupted command cannot be repeated for a node that is forgotten.
+  const bool may_lose = lost.is_awaited && look.health.may_lack_data();
+  if (may_lose) std::ignore = co_await ask_for_verify(client);
   for (const auto& status : look.statuses) {
     Request request;
     request.header.mutable_forget_node()->set_node(lost.identity.bytes());
@@ -55,8 +58,6 @@ awaitable<Result<int>> forget(RingClient& client, std::string typed, bool force)
   if (auto* node = before.find(lost.identity.bytes()); node != nullptr && !node->is_replaced)
     node->state = ClusterNode::State::in;
   warn_of_change(look, before, look.health.map);
-  const bool may_lose = lost.is_awaited && look.health.may_lack_data();
-  if (may_lose) std::ignore = co_await ask_for_verify(client);
   if (may_lose || look.health.transfers.lost_blocks > 0)
     fmt::print(stderr,
                "Note: the ring no longer waits for blocks that only this node had. Keep its disks until chordfs verify "
