@@ -47,6 +47,13 @@ TEST(Choose, TakesOnlyWhatTheProcessHasRemovedThatRemovedTheTree) {
   EXPECT_EQ(choose(items, std::nullopt).moment, 999 * kOneSecond);
 }
 
+TEST(Choose, LeavesAnEarlierTreeThatTheSameProcessHasRemoved) {
+  const std::deque items{
+      with_origin(removed_at(ItemFacts::kTop, "app", 1000), 991, 7), with_origin(removed_at(0, "new", 999), 992, 7),
+      with_origin(removed_at(ItemFacts::kTop, "app", 990), 1, 7), with_origin(removed_at(2, "old", 989), 2, 7)};
+  EXPECT_EQ(choose(items, std::nullopt).chosen, std::vector({true, true, false, false}));
+}
+
 TEST(Choose, LeavesTemporaryFilesUnlessTheyAreNamed) {
   const std::deque items{ItemFacts(), with_origin(removed_at(0, "notes", 900), 1, 5),
                          with_origin(removed_at(0, "journal", 910), 908, 6, true)};

@@ -56,6 +56,8 @@ Places last_deletion(const Items& items, const Places& all) {
   for (auto i = place + 1; i != all.end() && items[*i].at > items[run.back()].at - kRunGap.count(); ++i) {
     const auto& item = items[*i];
     if (by_process ? item.process != last.process : item.uid != last.uid) continue;
+    // One process, such as a volume plugin, may have removed an earlier directory of that name too.
+    if (by_process && item.parent == ItemFacts::kTop && item.name == last.name) break;
     // A removal that came before one of the later ones was made is of another moment.
     const auto slack = item.arc == youngest->arc ? 0 : kClocksApart.count();
     if (!by_process && item.at + slack < youngest->born) break;
