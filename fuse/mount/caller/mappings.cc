@@ -36,14 +36,21 @@ MappedFiles parse_mappings(std::string_view maps, std::string_view device) {
 awaitable<MappedFiles> ProcessMappings::find_one(std::uint32_t process, Ino repeated_for) {
   constexpr Duration kKnownFor = 1s;
   const auto pid = static_cast<pid_t>(process);
-  const auto memory = text_of(proc_path(pid, "statm"));
-  auto size = memory.substr(0, memory.find(' '));
   // A process that has ended has written its pages back.
-  if (size.empty() || size == "0")
-    co_return MappedFiles{.is_complete = size == "0" || (pid > 0 && ::kill(pid, 0) != 0 && errno == ESRCH)};
-  if (const auto* known = known_.find({process, repeated_for});
-      known != nullptr && known->size == size && runtime_.now() < known->until)
-    co_return known->files;
+  if (pid > 0 && ::kill(pid, 0) != 0 && errno == ESRCH) co_return MappedFiles{.is_complete = true};
+  std::string size;
+  // Only the last holder's size is read on this thread. The reader of an exiting process may have to unmap its files,
+  // and would wait for this mount.
+  if (repeated_for != 0) {
+    const auto memory = text_of(proc_path(pid, "statm"));
+    size = memory.substr(0, memory.find(' '));
+    if (size.empty() || size == "0") co_return MappedFiles{.is_complete = size == "0"};
+    if (const auto* known = known_.find({process, repeated_for});
+        known != nullptr && known->size == size && runtime_.now() < known->until)
+      co_return known->files;
+  } else if (pid <= 0) {
+    co_return MappedFiles{.is_complete = false};
+  }
   const auto files = std::make_shared<MappedFiles>(MappedFiles{.is_complete = false});
   std::function<void()> read = [files, pid, device = device_] {
     if (const auto maps = text_of(proc_path(pid, "maps")); !maps.empty()) *files = parse_mappings(maps, device);
