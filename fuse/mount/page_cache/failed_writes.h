@@ -31,22 +31,32 @@ class FailedWrites {
     // A write that a signal has ended is still served.
     return writing_.contains(handle) || (failed && runtime_.now() < failed.mapped() + kTruncatedWithin);
   }
-  void note_written(Handle handle, std::uint64_t end) { ends_[handle] = end; }
-  /// Returns where the handle's last successful write has ended.
-  std::uint64_t written_to(Handle handle) const { return ends_.contains(handle) ? ends_.at(handle) : 0; }
+  void note_written(Handle handle, std::uint64_t offset, std::uint64_t size) {
+    auto& run = runs_[handle];
+    run = {.begin = offset == run.end ? run.begin : offset, .end = offset + size};
+  }
+  /// Returns true if the handle's last sequential writes have covered this range, and ended with it.
+  bool has_written(Handle handle, std::uint64_t begin, std::uint64_t end) const {
+    const auto run = runs_.find(handle);
+    return run != runs_.end() && run->second.begin <= begin && run->second.end == end;
+  }
   void released(Handle handle) {
     failed_at_.erase(handle);
-    ends_.erase(handle);
+    runs_.erase(handle);
   }
 
  private:
+  struct Run {
+    std::uint64_t begin = 0, end = 0;
+  };
+
   /// The kernel first waits for the other parts of the write.
   static constexpr Duration kTruncatedWithin = 10min;
 
   Runtime& runtime_;
   std::multiset<Handle> writing_;
   std::map<Handle, Time> failed_at_;
-  std::map<Handle, std::uint64_t> ends_;
+  std::map<Handle, Run> runs_;
 };
 
 }  // namespace chordfs::mount

@@ -109,7 +109,7 @@ Operations::Tried Operations::try_write(Request& request, Ino ino, const fuse_fi
       !files_.try_write(info.fh, offset, bytes, info.flags & O_APPEND ? Placing::at_end : Placing::at_offset, call))
     return Tried::refused;
   sizes_.note_write(ino, offset + bytes.size());
-  failed_writes_.note_written(info.fh, offset + bytes.size());
+  failed_writes_.note_written(info.fh, offset, bytes.size());
   // The write may have found the kernel's pages outdated.
   if (!invalidator_.is_settled_from(ino, offset)) return Tried::unanswered;
   reply_written(request, bytes.size());
@@ -190,7 +190,7 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   if (!done) co_return request.fail(done.error());
   co_await invalidator_.settle(ino);
   sizes_.note_write(ino, offset + size);
-  failed_writes_.note_written(info.fh, offset + size);
+  failed_writes_.note_written(info.fh, offset, size);
   has_succeeded = true;
   reply_written(request, size);
 }
@@ -203,7 +203,7 @@ awaitable<Result<void>> Operations::check_truncation(const Request& request, Ino
   if (call.is_ftruncate() || (!has_failed && !call.is_write())) co_return Result<void>();
   CO_TRY(const auto attr, co_await files_.get_attributes(ino));
   const auto file = files_.open_state(ino);
-  if (attr.size() == size || attr.size() == failed_writes_.written_to(handle) || (file && !file->has_changed))
+  if (attr.size() == size || failed_writes_.has_written(handle, size, attr.size()) || (file && !file->has_changed))
     co_return Result<void>();
   // The kernel ignores this error. A program that /proc does not show can repeat its call.
   co_return Error{Errc::io_error, "a file that other mounts have changed is not truncated after a failed write"};
