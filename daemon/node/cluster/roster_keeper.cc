@@ -59,6 +59,7 @@ awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
     co_return Error{Errc::bad_message, "malformed heartbeat: the sender is missing"};
   const auto& sender = beat.self().peer().node();
   auto& heard = heard_[sender];
+  if (heard.report && endpoint_of(heard.report->peer()) != endpoint_of(beat.self().peer())) heard.reach = {};
   heard = {.report = beat.self(),
            .silence = {},
            .period = wire::from_milliseconds(beat.period()),
@@ -251,10 +252,10 @@ const wire::Roster::Node* RosterKeeper::report_of(const wire::Roster::Node& node
   const auto heard = heard_.find(node.peer().node());
   if (heard == heard_.end()) return nullptr;
   const auto& report = heard->second.report;
-  // Another leader may have evicted it for being unreachable.
-  const bool counts =
-      node.state() == wire::Roster::OUT ? heard->second.reach.is_reached : !is_unreachable(heard->second);
-  return report && counts ? &*report : nullptr;
+  if (!report) return nullptr;
+  // Another leader may have evicted it for being unreachable at this address.
+  const bool needs_proof = node.state() == wire::Roster::OUT && endpoint_of(node.peer()) == endpoint_of(report->peer());
+  return (needs_proof ? heard->second.reach.is_reached : !is_unreachable(heard->second)) ? &*report : nullptr;
 }
 
 wire::Roster RosterKeeper::next_roster() const {
