@@ -163,7 +163,7 @@ awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::
   auto inode = file->inode;
   // Nothing to ask the arc: this owner has no lock, or had it in a session that is over, or the lock was kept here.
   if (!inode->locks.may_have(owner_of(lock))) co_return Result<void>();
-  CO_TRY(const bool was_kept, co_await unlock_here(inode, lock));
+  CO_TRY(const bool was_kept, co_await unlock_here(inode, lock, HolderMappings::Holder::waiting));
   if (was_kept) co_return Result<void>();
   // The next holder must see what was written under this lock. If that cannot be committed, the lock stays: a later
   // commit would change the file while the next holder has it.
@@ -195,7 +195,8 @@ awaitable<Result<void>> FileLocks::give_up(std::shared_ptr<InodeState> inode, Lo
   if (owner == kKeeper) co_return co_await hand_over(inode);
   if (!inode->locks.may_have(owner)) co_return Result<void>();
   const GivingUp under_way(*this, inode->ino, owner);
-  CO_TRY(const bool was_kept, co_await unlock_here(inode, whole_file(inode->ino, owner).lock()));
+  CO_TRY(const bool was_kept,
+         co_await unlock_here(inode, whole_file(inode->ino, owner).lock(), HolderMappings::Holder::may_exit));
   if (was_kept) co_return Result<void>();
   const auto session = core_.session.number();
   CO_TRY_VOID(co_await mappings_.write_back(inode->ino));

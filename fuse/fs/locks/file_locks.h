@@ -92,9 +92,11 @@ class FileLocks {
   /// Hands the kept locks over before they are too many for one transaction.
   awaitable<Result<void>> keep_few(std::shared_ptr<InodeState> inode);
   /// Sends the file's dirty data and all earlier metadata changes. That needs no request if there are none.
-  awaitable<Result<void>> flush_before_release(std::shared_ptr<InodeState> inode, wire::FileLock released);
+  awaitable<Result<void>> flush_before_release(std::shared_ptr<InodeState> inode, wire::FileLock released,
+                                               HolderMappings::Holder holder);
   /// True: it was kept here.
-  awaitable<Result<bool>> unlock_here(std::shared_ptr<InodeState> inode, const wire::FileLock& lock);
+  awaitable<Result<bool>> unlock_here(std::shared_ptr<InodeState> inode, const wire::FileLock& lock,
+                                      HolderMappings::Holder holder);
   bool keeps(const InodeState& inode);
   awaitable<Result<void>> hand_over(std::shared_ptr<InodeState> inode);
   awaitable<void> hand_over_until_done(std::shared_ptr<InodeState> inode);

@@ -11,28 +11,34 @@ bool HolderMappings::is_full(Ino locked) const {
   return holders != holders_.end() && holders->second.size() >= kHoldersMax;
 }
 
-awaitable<bool> HolderMappings::may_have_mapped(Ino locked) {
+bool HolderMappings::has_other_writers(Ino locked) const {
+  return std::ranges::any_of(core_.inodes.all(), [locked](const auto& open) {
+    return open.first != locked && open.second->write_handles > 0;
+  });
+}
+
+awaitable<HolderMappings::Writable> HolderMappings::mappings_of_last(const InodeState& inode, Holder holder) {
+  const auto locked = inode.ino;
+  if ((inode.write_handles == 0 || inode.shown_size() == 0) && !has_other_writers(locked)) co_return Writable();
   const auto holders = holders_.find(locked);
-  if (!find_ || holders == holders_.end() || holders->second.empty()) co_return true;
+  if (!find_ || holders == holders_.end() || holders->second.empty()) co_return Writable{.locked_file = true};
   const auto last = std::ranges::max_element(holders->second, {}, [](const auto& holder) { return holder.second; });
   std::vector<std::uint32_t> processes(1, last->first);
   const auto find = find_;
-  const auto mapped = co_await find(std::move(processes), locked);
-  if (mapped.is_complete || !holders_.contains(locked)) co_return mapped.writable.contains(locked);
+  auto mapped = co_await find(std::move(processes), holder == Holder::waiting ? locked : 0);
+  const Writable found{.locked_file = mapped.writable.erase(locked) > 0, .other_files = !mapped.writable.empty()};
+  if (mapped.is_complete || !holders_.contains(locked)) co_return found;
   auto& guessed_at = guessed_at_.try_emplace(locked, Time::min()).first->second;
-  if (core_.runtime().now() < guessed_at + kGuessEvery) co_return false;
+  if (core_.runtime().now() < guessed_at + kGuessEvery) co_return Writable();
   guessed_at = core_.runtime().now();
-  co_return true;
+  co_return Writable{.locked_file = true};
 }
 
 awaitable<Result<void>> HolderMappings::write_back(Ino locked) {
   const auto holders = holders_.find(locked);
   if (holders == holders_.end()) co_return Result<void>();
   const auto last_note = notes_;
-  const auto may_be_dirty = [locked](const auto& open) {
-    return open.first != locked && open.second->write_handles > 0;
-  };
-  if (find_ && std::ranges::any_of(core_.inodes.all(), may_be_dirty)) {
+  if (find_ && has_other_writers(locked)) {
     std::vector<std::uint32_t> processes;
     for (const auto& [process, note] : holders->second) processes.push_back(process);
     const auto find = find_;

@@ -27,9 +27,14 @@ class HolderMappings {
   }
   /// Call write_back() if this returns true.
   bool is_full(Ino locked) const;
-  /// Returns true if the process that was noted last has a writable mapping of the file itself. For one that cannot be
-  /// examined it does so once in kGuessEvery, because a write-back empties the file's page cache.
-  awaitable<bool> may_have_mapped(Ino locked);
+  struct Writable {
+    bool locked_file = false, other_files = false;
+  };
+  /// Tells which files the process that was noted last has mapped for writing. One that cannot be examined counts as
+  /// having the locked file once in kGuessEvery, because a write-back empties the file's page cache. A `holder`
+  /// that waits for this call cannot be exiting, so it is examined in a cheaper way.
+  enum class Holder : std::uint8_t { waiting, may_exit };
+  awaitable<Writable> mappings_of_last(const InodeState& inode, Holder holder);
   /// Writes back and commits the other files that the noted processes have mapped, and then forgets these processes.
   /// It fails if a commit has timed out, which might land under the next holder's lock.
   awaitable<Result<void>> write_back(Ino locked);
@@ -37,6 +42,8 @@ class HolderMappings {
  private:
   static constexpr std::size_t kHoldersMax = 256;
   static constexpr Duration kGuessEvery = 1s;
+
+  bool has_other_writers(Ino locked) const;
 
   Core& core_;
   WriteBehind& writes_;

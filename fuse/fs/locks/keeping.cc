@@ -37,7 +37,7 @@ awaitable<Result<FileLocks::Here>> FileLocks::lock_here(std::shared_ptr<OpenFile
   if (const auto* held = inode->locks.kept();
       held && held->has_any(owner_of(lock)) &&
       (lock.type() == wire::FileLock::SHARED || lock.kind() == wire::FileLock::FLOCK))
-    CO_TRY_VOID(co_await flush_before_release(inode, lock));
+    CO_TRY_VOID(co_await flush_before_release(inode, lock, HolderMappings::Holder::waiting));
   // If this mount was silent, these locks may be gone, and other mounts may have them.
   CO_TRY_VOID(co_await core_.session.confirm_locks(inode));
   CO_TRY_VOID(file->usable());
@@ -99,14 +99,18 @@ awaitable<Result<FileLocks::Here>> FileLocks::keep(std::shared_ptr<OpenFile> fil
 }
 
 /// Programs take what they did under a lock for done once it is released: SQLite, that its journal is deleted.
-awaitable<Result<void>> FileLocks::flush_before_release(std::shared_ptr<InodeState> inode, wire::FileLock released) {
+awaitable<Result<void>> FileLocks::flush_before_release(std::shared_ptr<InodeState> inode, wire::FileLock released,
+                                                        HolderMappings::Holder holder) {
   // Other mounts take shared locks without a recall, which would write these pages back.
   bool has_dirty_pages = inode->locks.keeps_only_shared();
   // Shared memory need not outlast its host.
   if (const auto* kept = inode->locks.kept();
-      kept && !released.mapped() && core_.inodes.has_kernel() && inode->write_handles > 0 && inode->shown_size() > 0 &&
-      std::ranges::count(kept->of(owner_of(released)), wire::FileLock::EXCLUSIVE, &wire::FileLock::type) > 0)
-    has_dirty_pages = inode->locks.is_mapped() || co_await mappings_.may_have_mapped(inode->ino);
+      kept && !released.mapped() && core_.inodes.has_kernel() &&
+      std::ranges::count(kept->of(owner_of(released)), wire::FileLock::EXCLUSIVE, &wire::FileLock::type) > 0) {
+    const auto mapped = co_await mappings_.mappings_of_last(*inode, holder);
+    has_dirty_pages = inode->shown_size() > 0 && (inode->locks.is_mapped() || mapped.locked_file);
+    if (mapped.other_files) CO_TRY_VOID(co_await mappings_.write_back(inode->ino));
+  }
   if (has_dirty_pages) co_await write_back_mappings(*inode);
   if (!inode->writing.unsent().empty() && !planted(Defect::unlock_without_flush)) {
     REACHED("unlock commits dirty data");
@@ -116,9 +120,10 @@ awaitable<Result<void>> FileLocks::flush_before_release(std::shared_ptr<InodeSta
   co_return co_await core_.delegations.flush();
 }
 
-awaitable<Result<bool>> FileLocks::unlock_here(std::shared_ptr<InodeState> inode, const wire::FileLock& lock) {
+awaitable<Result<bool>> FileLocks::unlock_here(std::shared_ptr<InodeState> inode, const wire::FileLock& lock,
+                                               HolderMappings::Holder holder) {
   // An unlock at the arc commits the dirty data itself, and follows the journal like any other transaction.
-  if (inode->locks.kept()) CO_TRY_VOID(co_await flush_before_release(inode, lock));
+  if (inode->locks.kept()) CO_TRY_VOID(co_await flush_before_release(inode, lock, holder));
   // The arc has to hear of the mapping, to keep other mounts from locking the file.
   if (inode->locks.keeps_only_shared() && inode->locks.is_mapped()) CO_TRY_VOID(co_await hand_over(inode));
   auto turn = co_await inode->locks.turn();

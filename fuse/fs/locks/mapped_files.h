@@ -16,7 +16,8 @@ struct MappedFiles {
   std::set<Ino> writable = {};  ///< Those of these files still are.
   bool is_complete = true;      ///< It is false if a running process could not be examined.
 };
-/// Unless `repeated_for` is 0, the answer may be that of a recent call for the same file.
+/// Unless `repeated_for` is 0, the answer may be that of a recent call for the same file. The processes
+/// must then be waiting for the mount.
 using FindMappedFiles = std::function<awaitable<MappedFiles>(std::vector<std::uint32_t> processes, Ino repeated_for)>;
 
 }  // namespace chordfs

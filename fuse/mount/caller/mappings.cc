@@ -39,8 +39,8 @@ awaitable<MappedFiles> ProcessMappings::find_one(std::uint32_t process, Ino repe
   // A process that has ended has written its pages back.
   if (pid > 0 && ::kill(pid, 0) != 0 && errno == ESRCH) co_return MappedFiles{.is_complete = true};
   std::string size;
-  // Only the last holder's size is read on this thread. The reader of an exiting process may have to unmap its files,
-  // and would wait for this mount.
+  // This thread reads only the size of a process that waits for the mount. The reader of an exiting process may have
+  // to unmap its files, and would wait for this mount.
   if (repeated_for != 0) {
     const auto memory = text_of(proc_path(pid, "statm"));
     size = memory.substr(0, memory.find(' '));

@@ -301,14 +301,14 @@ def an_unlock_leaves_no_dirty_page():
             fields = maps.read().split("/unlocked\n")[1].split("VmFlags")[0].split()
         return sum(int(fields[fields.index(name) + 1]) for name in ("Shared_Dirty:", "Private_Dirty:"))
 
-    with open(f"{MOUNTS[0]}/unlocked", "w+b") as file:
+    with open(f"{MOUNTS[0]}/unlocked", "w+b") as file, open(f"{MOUNTS[0]}/unlocked.lock", "wb") as lock_file:
         file.truncate(PAGE)
         with mmap.mmap(file.fileno(), PAGE) as mapping:
-            for turn in range(5):
-                fcntl.flock(file, fcntl.LOCK_EX)
+            for locked, turn in itertools.product((file, lock_file), range(5)):
+                fcntl.flock(locked, fcntl.LOCK_EX)
                 mapping[0] += 1
-                fcntl.flock(file, fcntl.LOCK_UN)
-                assert dirty_kib() == 0, turn
+                fcntl.flock(locked, fcntl.LOCK_UN)
+                assert dirty_kib() == 0, (locked.name, turn)
 
 
 def the_close_of_a_description_leaves_the_lock_of_the_next():
