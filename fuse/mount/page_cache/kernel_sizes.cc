@@ -105,16 +105,24 @@ awaitable<bool> KernelSizes::lower_for_read(Ino ino, pid_t thread) {
 
 awaitable<Result<void>> KernelSizes::lower_for_reply(const wire::Attr& attr, pid_t thread, bool names_handle) {
   const auto ino = attr.ino();
-  if (!files_.is_writable(ino) || is_own_thread(thread)) co_return Result<void>();
-  // lseek(2) holds the inode's lock itself, and needs the reply's size.
+  if (is_own_thread(thread)) co_return Result<void>();
   const auto call = names_handle ? system_call_of(thread) : std::nullopt;
-  if (call && call->is_lseek()) co_return Result<void>();
+  const bool is_seek = call && call->is_lseek();
+  if (is_seek) co_await lower_for_seek(ino, thread);
+  if (is_seek || !files_.is_writable(ino)) co_return Result<void>();
   if (co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax})) co_return Result<void>();
   // This may be an lseek(2), which would explain a probe that is still waiting.
   if (names_handle && !call) co_return lowering_.contains(ino) ? Result<void>() : refuse_lock_holder(ino);
   // A short read can still lower the size, and zeroes no write.
   if (has_same_permissions(attr)) invalidator_.forget_attributes(ino);
   co_return Result<void>();
+}
+
+/// lseek(2) returns the kernel's size, also if that has ignored the reply. It holds the inode's lock meanwhile.
+awaitable<void> KernelSizes::lower_for_seek(Ino ino, pid_t thread) {
+  const AtEnd end([this, entry = seeks_.insert(ino)] { seeks_.erase(entry); });
+  std::ignore = co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax});
+  while (is_truncating(ino) && lowering_.at(ino).is_unlocked) co_await lowered_.wait();
 }
 
 awaitable<void> KernelSizes::lower_for_entry(const wire::Attr& attr, pid_t thread) {
@@ -180,10 +188,11 @@ awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
     co_await invalidator_.wait_for_raise(ino);
     const auto file = files_.open_state(ino).value_or(FileSystem::OpenState());
     // A recall has usually expired the attributes, without which the locked fetch does nothing.
-    if (attempt > 0 && file.is_writable) invalidator_.forget_attributes(ino);
-    if (std::exchange(lowering_.at(ino).is_unlocked, !file.is_writable)) lowered_.notify_all();
+    const bool takes_lock = file.is_writable && !seeks_.contains(ino);
+    if (attempt > 0 && takes_lock) invalidator_.forget_attributes(ino);
+    if (std::exchange(lowering_.at(ino).is_unlocked, !takes_lock)) lowered_.notify_all();
     const auto alias = aliases_.add(ino);
-    SizeProbe probe({{device_, files_.st_ino_of(ino)}, thread, handle, alias, file.size, file.is_writable});
+    SizeProbe probe({{device_, files_.st_ino_of(ino)}, thread, handle, alias, file.size, takes_lock});
     const OneShot<Nothing> ended;
     tasks_.spawn("probe the kernel's size of a file", run(probe, ended));
     co_await follow(ino, probe, ended);

@@ -99,6 +99,7 @@ class KernelSizes {
   Result<void> refuse_lock_holder(Ino ino);
   bool has_same_permissions(const wire::Attr& attr);
   bool is_truncating(Ino ino) const { return lowering_.contains(ino) && lowering_.at(ino).is_truncating; }
+  awaitable<void> lower_for_seek(Ino ino, pid_t thread);
   awaitable<bool> wait_until_lowered(Ino ino, pid_t thread, Patience patience);
   awaitable<void> lower(Ino ino, pid_t thread);
   awaitable<void> run(SizeProbe& probe, OneShot<Nothing> ended);
@@ -119,7 +120,7 @@ class KernelSizes {
   Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.
   Lru<Ino, Summary> replied_{kFilesMax};
   std::map<Ino, Lowering> lowering_;
-  std::multiset<Ino> writes_;
+  std::multiset<Ino> writes_, seeks_;
   Signal lowered_;
   TaskGroup tasks_{runtime_};
 };

@@ -10,8 +10,8 @@ namespace chordfs::mount {
 void SizeProbe::run() {
   close_inherited_descriptors();
   thread_ = thread_in_proc();
-  const auto& [file, caller, handle, alias, size, is_writable] = target_;
-  const auto mounts = is_writable ? MountPoints::writable : MountPoints::any;
+  const auto& [file, caller, handle, alias, size, takes_lock] = target_;
+  const auto mounts = takes_lock ? MountPoints::writable : MountPoints::any;
   if (fetch(KernelFile::by_thread(caller, file))) return;
   if (handle && fetch(KernelFile::by_handle(*handle, file, mounts))) return;
   if (!fetch(KernelFile::by_alias(alias, file, mounts))) size_.reset();
@@ -21,7 +21,7 @@ bool SizeProbe::fetch(const KernelFile::Ptr& opened) {
   size_ = opened ? opened->cached_size() : std::nullopt;
   if (!size_ || *size_ <= target_.size) return size_.has_value();
   descriptor_ = opened->descriptor();
-  const bool has_fetched = target_.is_writable ? opened->fetch_attributes_locked() : opened->fetch_attributes();
+  const bool has_fetched = target_.takes_lock ? opened->fetch_attributes_locked() : opened->fetch_attributes();
   descriptor_ = -1;
   size_ = opened->cached_size();
   return has_fetched;
