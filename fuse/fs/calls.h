@@ -129,4 +129,7 @@ struct Found {
 };
 }  // namespace fs
 
+/// Decides whether the caller may take this name from this inode. It may be another one than the caller has looked up.
+using MayRemove = std::function<awaitable<Result<void>>(fs::EntryPlace, Ino)>;
+
 }  // namespace chordfs

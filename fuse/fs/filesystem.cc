@@ -106,6 +106,10 @@ void FileSystem::work_for_csi() {
   impl_->core.ancestors.honour_seals();
 }
 
+void FileSystem::link_without_charge() {
+  impl_->names.link_without_charge();
+}
+
 void FileSystem::work_for_mirror() {
   impl_->core.ancestors.ignore_limits();
   impl_->core.session.make_final();
@@ -205,25 +209,27 @@ awaitable<Result<wire::Attr>> FileSystem::link(Ino ino, Ino dir, std::string nam
   if (impl_->has_happened(call)) return impl_->resumption.answer_with_attr(call);
   return impl_->if_writable({ino, dir}, impl_->names.link(ino, {dir, std::move(name)}, call));
 }
-awaitable<Result<void>> FileSystem::unlink(Ino dir, std::string name, CallNumber call, Caller remover) {
+awaitable<Result<void>> FileSystem::unlink(Ino dir, std::string name, CallNumber call, Caller remover, MayRemove may) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->if_writable(
-      {dir}, impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_NOT_BE_DIRECTORY, remover, call));
+  return impl_->if_writable({dir}, impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_NOT_BE_DIRECTORY,
+                                                       remover, std::move(may), call));
 }
-awaitable<Result<void>> FileSystem::remove_directory(Ino dir, std::string name, CallNumber call, Caller remover) {
+awaitable<Result<void>> FileSystem::remove_directory(Ino dir, std::string name, CallNumber call, Caller remover,
+                                                     MayRemove may) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->if_writable(
-      {dir}, impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_BE_DIRECTORY, remover, call));
+  return impl_->if_writable({dir}, impl_->names.remove({dir, std::move(name)}, wire::UnlinkInode::MUST_BE_DIRECTORY,
+                                                       remover, std::move(may), call));
 }
 awaitable<Result<void>> FileSystem::restore(Removed removed, Ino dir, std::string name) {
   return impl_->if_writable({dir}, impl_->names.restore(std::move(removed), {dir, std::move(name)}));
 }
 awaitable<Result<void>> FileSystem::rename(Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
-                                           std::optional<Caller> whiteout, CallNumber call, Caller remover) {
+                                           std::optional<Caller> whiteout, CallNumber call, Caller remover,
+                                           MayRemove may) {
   if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->if_writable(
-      {dir, to_dir},
-      impl_->names.rename({{dir, std::move(name)}, {to_dir, std::move(to_name)}, how}, remover, whiteout, call));
+  return impl_->if_writable({dir, to_dir},
+                            impl_->names.rename({{dir, std::move(name)}, {to_dir, std::move(to_name)}, how}, remover,
+                                                std::move(may), whiteout, call));
 }
 
 // ---- Attributes ----

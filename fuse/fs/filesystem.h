@@ -52,6 +52,8 @@ class FileSystem {
   /// This is for the worker of a mirror. It ignores quotas and read-only directories, bypasses the trash, and changes
   /// nothing once its session has expired.
   void work_for_mirror();
+  /// From now on a further name of a file needs no room in its directory's quotas. A restore brings back what fitted.
+  void link_without_charge();
   /// Writes and new files in deleted volumes fail from now on (core/ancestors.h).
   void work_for_csi();
   /// Opens the session. Call once, first.
@@ -94,8 +96,10 @@ class FileSystem {
   awaitable<Result<Opened>> create(Ino dir, std::string name, NewObject object, Caller caller, CallNumber call = 0);
   awaitable<Result<wire::Attr>> link(Ino ino, Ino dir, std::string name, CallNumber call = 0);
   /// The name goes into the trash, as does one that a rename replaces. The trash notes the `remover`.
-  awaitable<Result<void>> unlink(Ino dir, std::string name, CallNumber call = 0, Caller remover = {});
-  awaitable<Result<void>> remove_directory(Ino dir, std::string name, CallNumber call = 0, Caller remover = {});
+  awaitable<Result<void>> unlink(Ino dir, std::string name, CallNumber call = 0, Caller remover = {},
+                                 MayRemove may = {});
+  awaitable<Result<void>> remove_directory(Ino dir, std::string name, CallNumber call = 0, Caller remover = {},
+                                           MayRemove may = {});
   /// Takes a name out of the trash, and gives its inode this one. A directory comes back empty. not_found: the inode
   /// has left the trash.
   awaitable<Result<void>> restore(Removed removed, Ino dir, std::string name);
@@ -103,7 +107,7 @@ class FileSystem {
   /// by which overlay mounts know that something was removed.
   awaitable<Result<void>> rename(Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
                                  std::optional<Caller> whiteout = std::nullopt, CallNumber call = 0,
-                                 Caller remover = {});
+                                 Caller remover = {}, MayRemove may = {});
   awaitable<Result<std::string>> read_link(Ino ino);
 
   awaitable<Result<Opened>> open(Ino ino, CallNumber call = 0, Access access = Access::read_write);

@@ -344,7 +344,7 @@ awaitable<Result<wire::Attr>> Namespace::link(Ino ino, EntryPlace place, CallNum
   CO_TRY(auto attr, co_await core_.metadata.get_attr(ino));
   if (attr.type() == wire::FILE_DIRECTORY) co_return Error{Errc::not_permitted, "a directory cannot be hard-linked"};
   // The file will count under the new name once the others are gone, so there must be room for it.
-  CO_TRY(const auto charge, co_await quotas_.charge_move(ino, attr.parent(), place.dir));
+  CO_TRY(const auto charge, co_await quotas_.charge_move(ino, charges_links_ ? attr.parent() : place.dir, place.dir));
   const Found what{ino, attr.type()};
   CO_TRY(const auto answer,
          co_await add_name(place, what, [&] { return plan_link(core_.partitions, place, what); }, call));
@@ -369,12 +369,14 @@ awaitable<Result<void>> Namespace::restore(Removed removed, EntryPlace place) {
 
 // ---- Names that go ----
 
-awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::Kind kind, Caller remover,
+awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::Kind kind, Caller remover, MayRemove may,
                                           CallNumber call) {
   for (Attempts attempts;;) {
     CO_TRY(const auto there, co_await believe(place, attempts.trust()));
     if (auto verdict = attempts.saw(place, there.ino)) co_return *std::move(verdict);
     auto plan = plan_unlink(core_.partitions, place, there, kind, remover_of(remover, there.ino));
+    if (plan && may)
+      if (const auto allowed = co_await may(place, there.ino); !allowed) plan = allowed.error();
     const auto outcome = co_await carry_out(std::move(plan), there.ino, {call});
     if (outcome && *outcome == Outcome::done) break;
     if (!outcome && !depends_on_names(outcome.code())) co_return outcome.error();
@@ -387,7 +389,7 @@ awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::K
 
 // ---- Names that move ----
 
-awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, std::optional<Caller> whiteout,
+awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, MayRemove may, std::optional<Caller> whiteout,
                                           CallNumber call) {
   CO_TRY_VOID(check_name(ask.from));
   CO_TRY_VOID(check_name(ask.to));
@@ -416,6 +418,11 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, std::op
     if (plan && ask.how == Rename::exchange) {
       auto checked = co_await check_ancestors(ask, source, target);
       if (!checked) plan = checked.error();
+    }
+    if (plan && may) {
+      auto allowed = co_await may(ask.from, source.ino);
+      if (allowed && target.present()) allowed = co_await may(ask.to, target.ino);
+      if (!allowed) plan = allowed.error();
     }
     // Without a plan nothing moves, and nothing is charged.
     const auto from = plan ? ask.from.dir : ask.to.dir;

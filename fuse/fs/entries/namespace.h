@@ -24,10 +24,13 @@ class Namespace {
   awaitable<Result<wire::Attr>> make(EntryPlace place, NewObject object, Caller caller, Make how, CallNumber call);
   awaitable<Result<wire::Attr>> link(Ino ino, EntryPlace place, CallNumber call);
   awaitable<Result<void>> restore(Removed removed, EntryPlace place);
-  awaitable<Result<void>> remove(EntryPlace place, wire::UnlinkInode::Kind kind, Caller remover, CallNumber call);
+  awaitable<Result<void>> remove(EntryPlace place, wire::UnlinkInode::Kind kind, Caller remover, MayRemove may,
+                                 CallNumber call);
   /// `whiteout`: see FileSystem.
-  awaitable<Result<void>> rename(RenameAsk ask, Caller remover, std::optional<Caller> whiteout, CallNumber call);
+  awaitable<Result<void>> rename(RenameAsk ask, Caller remover, MayRemove may, std::optional<Caller> whiteout,
+                                 CallNumber call);
   void bypass_trash() { uses_trash_ = false; }
+  void link_without_charge() { charges_links_ = false; }
 
  private:
   enum class Trust { hints, nothing };
@@ -75,7 +78,7 @@ class Namespace {
   WriteBehind& writes_;
   Attributes& attributes_;
   Quotas& quotas_;
-  bool uses_trash_ = true;
+  bool uses_trash_ = true, charges_links_ = true;
   std::set<ArcNumber> links_unnamed_;  ///< These arcs are known to support O_TMPFILE.
 };
 

@@ -95,6 +95,11 @@ pid_t process_of(pid_t thread) {
   return fields_in(status_of(thread), "Tgid") >> process ? process : thread;
 }
 
+bool is_nfs_server(pid_t thread) {
+  const auto command = command_of(process_of(thread));
+  return command == "ganesha.nfsd" || command == "nfsd";
+}
+
 Rights own_rights() {
   return rights_of(gettid(), geteuid());
 }

@@ -6,7 +6,7 @@
 // user namespace of the process: over files whose owner and group exist there, and to make a file immutable only in the
 // first one. So root of a container, or of a namespace that anybody may make, is not taken for root.
 //
-// Pure, but for text_of() and rights_of().
+// Pure, but for the functions that read /proc.
 
 #include <sys/types.h>
 
@@ -43,6 +43,8 @@ std::string status_of(pid_t thread);
 /// Returns the values of one line of such a text, other than its first.
 std::istringstream fields_in(std::string_view status, std::string_view line);
 std::string command_of(pid_t thread);
+/// Returns true for a thread of nfs-ganesha or of the kernel's NFS server.
+bool is_nfs_server(pid_t thread);
 /// Returns the user of a request that has come with `sent`, or kNoId.
 inline std::uint32_t uid_of(pid_t thread, std::uint32_t sent) {
   return sent != kNoId ? sent : file_id_in(status_of(thread), "Uid");

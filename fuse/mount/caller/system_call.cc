@@ -38,12 +38,6 @@ bool SystemCall::opens_by_handle() const {
   return number == SYS_open_by_handle_at;
 }
 
-bool SystemCall::adds_below_descriptor() const {
-  const bool is_known =
-      number == SYS_openat || number == SYS_mkdirat || number == SYS_mknodat || number == SYS_symlinkat;
-  return is_known && static_cast<int>(arguments.at(number == SYS_symlinkat ? 1 : 0)) != AT_FDCWD;
-}
-
 bool SystemCall::sets_ofd_lock() const {
   return number == SYS_fcntl && arguments[1] == F_OFD_SETLK;
 }

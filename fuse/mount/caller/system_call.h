@@ -19,7 +19,6 @@ struct SystemCall {
   bool is_write() const;
   bool is_lseek() const;
   bool opens_by_handle() const;
-  bool adds_below_descriptor() const;
   bool sets_ofd_lock() const;
 };
 

@@ -78,7 +78,7 @@ awaitable<Result<std::string>> Directory::read(Listing listing, std::uint64_t co
   // open file must not outlast a recall (ShownAs).
   for (auto& entry : page_)
     if (listing == Listing::attributes && entry.attr &&
-        (files_.open_state(entry.ino) || (needs_lookup_ && needs_lookup_(entry))))
+        (is_guarded_ || files_.open_state(entry.ino) || (needs_lookup_ && needs_lookup_(entry))))
       entry.attr.reset();
   const auto ttl = [&](const DirectoryEntry& entry) {
     return listing == Listing::attributes && entry.attr ? files_.entry_timeout(*entry.attr, ino_, entry.name)

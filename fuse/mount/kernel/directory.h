@@ -46,6 +46,8 @@ class Directory {
       : files_(files), ino_(ino), top_(top), needs_lookup_(std::move(needs_lookup)) {}
 
   Ino ino() const { return ino_; }
+  /// The mount checks the permissions of a guarded directory at each lookup, so its listing has only names.
+  void set_guarded(bool is_guarded) { is_guarded_ = is_guarded; }
   /// The entries after `cookie`, as many as fit into `bytes_max`; empty at the end. `looked_up`: those that were listed
   /// before have been, so the next ones are fetched with what lookups will want.
   awaitable<Result<std::string>> read(Listing listing, std::uint64_t cookie, std::size_t bytes_max,
@@ -61,7 +63,7 @@ class Directory {
   std::function<bool(const DirectoryEntry&)> needs_lookup_;
   std::vector<DirectoryEntry> page_;  ///< Names only: see read_page().
   std::uint64_t page_after_ = 0;      ///< The cookie that the page was asked for with.
-  bool page_valid_ = false;
+  bool page_valid_ = false, is_guarded_ = false;
   std::optional<std::uint64_t>
       end_after_;  ///< Nothing was left after this cookie: a program asks for more all the same.
 };

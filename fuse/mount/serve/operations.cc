@@ -72,7 +72,8 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
   moved_names_.waited(thread, files_.client().runtime().now() - request.begun());
   if (!attr) moved_names_.passed(thread);
   if (!attr) co_return fail_lookup(request, {dir, name}, attr.error());
-  if (!owners().same() && name != "." && name != "..")
+  const bool is_guarded = !owners().same() && co_await is_disguised(dir);
+  if (is_guarded && name != "." && name != "..")
     if (!co_await check_access(request, dir, X_OK)) co_return;
   // A directory that was moved out of the subtree must not lead to the ring's root, whose number is the top's node ID.
   if (attr->ino() == kRootIno && subtree_.top() != kRootIno) co_return request.finish(ESTALE);
@@ -88,7 +89,7 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
     if (answer == MovedNames::Answer::entry_without_name) request.forget_name();
   }
   if (request.has_name()) moved_names_.found(thread, attr->ino());
-  request.entry(attr, files_.entry_timeout(*attr, dir, name), shown_as(attr->ino()));
+  request.entry(attr, is_guarded ? Duration() : files_.entry_timeout(*attr, dir, name), shown_as(attr->ino()));
 }
 
 awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle handle) {
@@ -98,6 +99,10 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
     co_return request.fail(failed->error);
   auto attr = co_await files_.get_attributes(ino);
   moved_names_.waited(request.process(), runtime.now() - request.begun());
+  const bool is_removed = attr && attr->type() == wire::FILE_DIRECTORY && attr->nlink() == 0;
+  // The kernel asks this before each use of the directory. An NFS client would take ENOENT for the answer about its
+  // path, which may lead to a new directory.
+  if (is_removed && is_nfs_server(request.process())) co_return request.finish(ESTALE);
   if (attr && handle != 0) {
     // A read at the end of the file asks for nothing else, and a fenced handle must not get a false end.
     if (auto usable = co_await files_.check_usable(handle); !usable) co_return request.fail(usable.error());
@@ -113,7 +118,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
     inodes_.note_size(ino, attr->size());
   }
   if (attr) inodes_.note_owner(ino, stat_of(*attr).st_uid);
-  request.attributes(attr, attr ? files_.entry_timeout(*attr) : Duration(), shown_as(ino));
+  request.attributes(attr, attr && !is_removed ? files_.entry_timeout(*attr) : Duration(), shown_as(ino));
 }
 
 awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttributes set, Handle handle) {
@@ -122,7 +127,7 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
   if (set.size && handle != 0)
     if (auto may = co_await check_truncation(request, ino, handle, *set.size); !may)
       co_return request.fail(may.error());
-  if (set.size && handle == 0)
+  if ((set.size && handle == 0) || (!set.size && (set.atime_now || set.mtime_now) && co_await is_disguised(ino)))
     if (!co_await check_access(request, ino, W_OK)) co_return;
   if (set.size) direct_reads_.truncated(ino);
   if (set.mode || set.uid || set.gid || set.atime || set.mtime)
@@ -145,6 +150,7 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
   if (attr && set.size) inodes_.set_size_max(ino, attr->size());
   if (attr && !set.size) inodes_.note_size(ino, attr->size());
   if (attr) inodes_.note_owner(ino, stat_of(*attr).st_uid);
+  if (attr) written_modes_.replied(*attr);
   request.attributes(attr);
 }
 
@@ -157,18 +163,7 @@ awaitable<void> Operations::read_link(Request request, Ino ino) {
 awaitable<void> Operations::make(Request request, Ino dir, std::string name, NewObject object) {
   if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
   auto caller = caller_of(request);
-  const auto made = co_await files_.make(dir, std::move(name), std::move(object), caller, request.number());
-  if (!made) co_return co_await fail_to_add(std::move(request), dir, made.error());
-  request.entry(made);
-}
-
-/// An NFS server names the directory by a descriptor. Its client would pass ENOENT on, although the path may lead to a
-/// new directory.
-awaitable<void> Operations::fail_to_add(Request request, Ino dir, Error error) {
-  if (error.code == Errc::not_found && system_call_of(request.process()).value_or(SystemCall()).adds_below_descriptor())
-    if (const auto attr = co_await files_.get_attributes(dir); attr && attr->nlink() == 0)
-      co_return request.finish(ESTALE);
-  request.fail(error);
+  request.entry(co_await files_.make(dir, std::move(name), std::move(object), caller, request.number()));
 }
 
 awaitable<void> Operations::link(Request request, Ino ino, Ino dir, std::string name) {
@@ -179,26 +174,26 @@ awaitable<void> Operations::link(Request request, Ino ino, Ino dir, std::string 
 
 awaitable<void> Operations::unlink(Request request, Ino dir, std::string name) {
   if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
-  if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
-  request.finish(co_await files_.unlink(dir, std::move(name), request.number(), caller_of(request)));
+  request.finish(
+      co_await files_.unlink(dir, std::move(name), request.number(), caller_of(request), sticky_rule(request)));
 }
 
 awaitable<void> Operations::remove_directory(Request request, Ino dir, std::string name) {
   if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
-  if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
-  request.finish(co_await files_.remove_directory(dir, std::move(name), request.number(), caller_of(request)));
+  request.finish(co_await files_.remove_directory(dir, std::move(name), request.number(), caller_of(request),
+                                                  sticky_rule(request)));
 }
 
 awaitable<void> Operations::rename(Request request, Ino dir, std::string name, Ino to_dir, std::string to_name,
                                    Rename how, Leaves leaves) {
   moved_names_.passed(request.process());
   if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
-  if (auto may = co_await check_sticky(dir, name); !may) co_return request.fail(may.error());
   if (!co_await check_access(request, to_dir, W_OK | X_OK)) co_return;
-  if (auto may = co_await check_sticky(to_dir, to_name); !may) co_return request.fail(may.error());
+  if (dir != to_dir && !co_await check_movable(request, dir, name)) co_return;
+  if (dir != to_dir && how == Rename::exchange && !co_await check_movable(request, to_dir, to_name)) co_return;
   const auto whiteout = leaves == Leaves::whiteout ? std::optional(request.caller()) : std::nullopt;
   request.finish(co_await files_.rename(dir, std::move(name), to_dir, std::move(to_name), how, whiteout,
-                                        request.number(), caller_of(request)));
+                                        request.number(), caller_of(request), sticky_rule(request)));
 }
 
 /// Write-only handles bypass the page cache. That saves a copy, and a request for security.capability before each
@@ -236,6 +231,7 @@ void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber
   const auto access = access_of(info.flags);
   info.direct_io = writes_past_pages(info, maps_direct_files) || (is_all_direct_ && access != Access::execute);
   sizes_.note_reply(opened.attr);
+  if (access == Access::read_write) written_modes_.opened(opened.attr);
   if (info.direct_io && access == Access::read_write) {
     memo::Head head;
     head.set_call(call);
@@ -269,8 +265,7 @@ awaitable<void> Operations::create(Request request, Ino dir, std::string name, N
     auto made = co_await files_.create(dir, name, object, caller, request.number());
     if (made) invalidator_.note_new_file(made->attr.ino());
     if (made) co_return co_await reply_created(std::move(request), *std::move(made), info, maps_direct_files);
-    if (made.code() != Errc::exists || (info.flags & O_EXCL))
-      co_return co_await fail_to_add(std::move(request), dir, made.error());
+    if (made.code() != Errc::exists || (info.flags & O_EXCL)) co_return request.fail(made.error());
     auto opened = co_await open_existing(request, dir, name, info.flags);
     // Yet another mount has removed it.
     if (removed_meanwhile(opened.code())) continue;
@@ -472,7 +467,10 @@ awaitable<void> Operations::release_handle(Ino ino, Handle handle) {
   twins_.released(ino, handle);
   co_await files_.release(handle);
   const auto file = files_.open_state(ino);
-  if (!file || !file->is_writable) twins_.forget(ino);
+  if (!file || !file->is_writable) {
+    twins_.forget(ino);
+    written_modes_.closed(ino);
+  }
   if (!file) sizes_.closed(ino);
 }
 
@@ -499,6 +497,7 @@ awaitable<void> Operations::read_directory(Request request, Ino ino, Handle hand
   auto directory = known;  // The kernel may release it meanwhile.
   // The kernel wants attributes with the first page, and with others only if it may believe names for a time.
   const bool looked_up = looked_up_in_.erase(directory->ino()) > 0;
+  if (listing == Listing::attributes && !owners().same()) directory->set_guarded(co_await is_disguised(ino));
   auto bytes = co_await directory->read(listing, cookie, bytes_max, looked_up);
   if (!bytes) co_return request.fail(bytes.error());
   if (invalidator_.has_background_drop(ino)) co_await invalidator_.settle(ino);

@@ -2,8 +2,8 @@
 // Operations: every call of the kernel as a coroutine over FileSystem. Each takes its Request and answers it.
 // Owner: Session. Thread: the Runtime's. Arguments are by value: they outlive the callback that they came from.
 //
-// Permissions were checked by the kernel (default_permissions); they are not checked again, because it also sends
-// changes of its own in the name of the user who writes (clearing set-id bits).
+// The kernel checks permissions (default_permissions). The mount does so only where the kernel's attributes may be
+// wrong, because the kernel also sends changes of its own in the name of the user who writes (clearing set-id bits).
 
 #include <cstdint>
 #include <map>
@@ -17,6 +17,7 @@
 #include "fuse/mount/kernel/moved_names.h"
 #include "fuse/mount/kernel/request.h"
 #include "fuse/mount/kernel/subtree.h"
+#include "fuse/mount/kernel/written_modes.h"
 #include "fuse/mount/page_cache/direct_reads.h"
 #include "fuse/mount/page_cache/direct_writes.h"
 #include "fuse/mount/page_cache/failed_writes.h"
@@ -130,9 +131,16 @@ class Operations {
   /// Guards what only an owner may do, where the kernel knows a former owner, or a false one (owners.h).
   awaitable<Result<void>> check_owner(const Request& request, Ino ino);
   static Result<void> check_owner(const wire::Attr& attr);
-  /// The same of a name that is to go from a sticky directory.
-  awaitable<Result<void>> check_sticky(Ino dir, std::string name);
-  /// Checks the `wanted` bits of rwx for an inode that the kernel knows under false owners.
+  /// Applies the rule of sticky directories, where the kernel has checked another inode or false owners.
+  awaitable<Result<void>> check_sticky(const Request& request, fs::EntryPlace place, Ino ino);
+  MayRemove sticky_rule(const Request& request) {
+    return std::bind_front(&Operations::check_sticky, this, std::cref(request));
+  }
+  /// A directory that gets another parent must be writable, because its ".." changes.
+  awaitable<bool> check_movable(Request& request, Ino dir, std::string name);
+  /// Returns true if the kernel knows the inode under false owners. Each path through such a directory needs a lookup.
+  awaitable<bool> is_disguised(Ino ino);
+  /// Checks the `wanted` bits of rwx for an inode that the kernel knows under false owners, or with old permissions.
   awaitable<Result<bool>> is_permitted(const Request& request, Ino ino, std::uint32_t wanted);
   /// Does that, and fails the request if it returns false.
   awaitable<bool> check_access(Request& request, Ino ino, std::uint32_t wanted);
@@ -170,8 +178,6 @@ class Operations {
   bool may_keep_old_acl(const wire::Attr& attr, Ino dir, const std::string& name);
   /// Fails if the kernel may be truncating a file after a failed write, and other mounts have changed its size.
   awaitable<Result<void>> check_truncation(const Request& request, Ino ino, Handle handle, std::uint64_t size);
-  /// Fails a call that was to add a name to the directory.
-  awaitable<void> fail_to_add(Request request, Ino dir, Error error);
   void fail_lookup(Request& request, const KernelInodes::KnownName& name, const Error& error);
   awaitable<void> write_back(Request request, Ino ino, Handle handle, std::uint64_t offset, Bytes pages);
 
@@ -194,6 +200,7 @@ class Operations {
   KernelSizes sizes_;
   DirectWrites direct_writes_;
   FailedWrites failed_writes_{files_.client().runtime()};
+  WrittenModes written_modes_;
   /// The kernel has forgotten the ACLs of these inodes since they had this ctime.
   Lru<Ino, std::int64_t> acls_forgotten_{kThreadsMax};
   StalledReadAhead stalled_reads_{files_.client().runtime(), kBackgroundMax / 2,

@@ -8,6 +8,12 @@
 
 namespace chordfs::mount {
 
+/// Behind an ID-mapped mount or the kernel's NFS server, /proc does not show with which IDs the caller acts.
+static bool has_hidden_ids(const Request& request, const Rights& rights) {
+  return request.sent_uid() == kNoId &&
+         (!rights.is_known || (!rights.shares_user_namespace && has_idmapped_ring(mounts_seen_by(request.process()))));
+}
+
 /// Reading /proc for each call would take as long as an unlink under a delegation.
 uid_t Operations::recent_uid(const Request& request) {
   constexpr Duration kUserKnownFor = 2ms;
@@ -52,8 +58,9 @@ awaitable<Result<void>> Operations::check_owner(const Request& request, Ino ino)
   CO_TRY_VOID(check_owner(attr));
   // For a call on a descriptor the kernel checks its cached owner, however old that is.
   const auto owner = stat_of(attr).st_uid;
-  if (!inodes_.has_other_owner(ino, owner) || caller == owner || is_capable(request.rights(), CAP_FOWNER, &attr))
-    co_return Result<void>();
+  const bool is_checked = !inodes_.has_other_owner(ino, owner) &&
+                          (!written_modes_.may_be_outdated(attr) || has_hidden_ids(request, request.rights()));
+  if (is_checked || caller == owner || is_capable(request.rights(), CAP_FOWNER, &attr)) co_return Result<void>();
   co_return Error{Errc::not_permitted, "another mount has given the file to another owner"};
 }
 
@@ -65,7 +72,13 @@ awaitable<Result<Acl>> Operations::acl_of(wire::Attr attr) {
 
 awaitable<Result<bool>> Operations::is_permitted(const Request& request, Ino ino, std::uint32_t wanted) {
   CO_TRY(const auto attr, co_await files_.get_attributes(ino));
-  if (!owners().is_disguised(attr)) co_return true;
+  if (!owners().is_disguised(attr)) {
+    if (!written_modes_.may_be_outdated(attr)) co_return true;
+    const auto rights = request.rights();
+    if (has_hidden_ids(request, rights) || is_capable(rights, CAP_DAC_OVERRIDE, &attr) ||
+        (wanted == R_OK && is_capable(rights, CAP_DAC_READ_SEARCH, &attr)))
+      co_return true;
+  }
   CO_TRY(const auto acl, co_await acl_of(attr));
   // No capability covers an inode with an unknown owner or group (capable_wrt_inode_uidgid).
   const auto uid = owners().users.outside(uid_of(request.process(), request.sent_uid()));
@@ -73,30 +86,47 @@ awaitable<Result<bool>> Operations::is_permitted(const Request& request, Ino ino
 }
 
 awaitable<bool> Operations::check_access(Request& request, Ino ino, std::uint32_t wanted) {
-  if (owners().same()) co_return true;
+  if (owners().same() && !written_modes_.contains(ino)) co_return true;
   const auto permitted = co_await is_permitted(request, ino, wanted);
   if (!permitted) request.fail(permitted.error());
   if (permitted && !*permitted) request.finish(EACCES);
   co_return permitted.value_or(false);
 }
 
-awaitable<Result<void>> Operations::check_sticky(Ino dir, std::string name) {
-  if (owners().same()) co_return Result<void>();
-  CO_TRY(auto parent, co_await files_.get_attributes(dir));
-  if (!(parent.mode() & S_ISVTX) || owners().know(parent)) co_return Result<void>();
-  auto attr = co_await files_.lookup(dir, std::move(name));
-  if (!attr) co_return Result<void>();  // The operation itself reports it, if it matters.
-  co_return check_owner(*attr);
+awaitable<bool> Operations::is_disguised(Ino ino) {
+  if (owners().same()) co_return false;
+  const auto attr = co_await files_.get_attributes(ino);
+  co_return !attr || owners().is_disguised(*attr);
+}
+
+awaitable<bool> Operations::check_movable(Request& request, Ino dir, std::string name) {
+  if (owners().same()) co_return true;
+  const auto attr = co_await files_.lookup(dir, std::move(name));
+  // The rename itself reports a missing name.
+  if (!attr || attr->type() != wire::FILE_DIRECTORY) co_return true;
+  co_return co_await check_access(request, attr->ino(), W_OK);
+}
+
+awaitable<Result<void>> Operations::check_sticky(const Request& request, fs::EntryPlace place, Ino ino) {
+  if (owners().same() && inodes_.at({place.dir, place.name}) == ino) co_return Result<void>();
+  CO_TRY(const auto dir, co_await files_.get_attributes(place.dir));
+  if (!(dir.mode() & S_ISVTX)) co_return Result<void>();
+  const auto attr = co_await files_.get_attributes(ino);
+  // The removal itself finds out that the name has changed again.
+  if (!attr) co_return removed_meanwhile(attr.code()) ? Result<void>() : attr.error();
+  const auto rights = request.rights();
+  // At ESTALE the kernel looks the name up again, and makes the check itself.
+  if (has_hidden_ids(request, rights)) co_return Error{Errc::bad_handle, "another mount has changed the name"};
+  const auto uid = owners().users.outside(rights.uid);
+  if (uid == attr->uid() || uid == dir.uid() || (owners().know(*attr) && is_capable(rights, CAP_FOWNER, &*attr)))
+    co_return Result<void>();
+  co_return Error{Errc::not_permitted, "the directory is sticky, and the file belongs to another user"};
 }
 
 bool Operations::foreign_set_gid(const Request& request, const wire::Attr& attr) {
   if (!(attr.mode() & S_ISGID) || request.in_group(attr.gid())) return false;
   const auto rights = request.rights();
-  // Behind an ID-mapped mount or the kernel's NFS server the caller's groups are unknown, so the kernel decides alone.
-  if (request.sent_uid() == kNoId &&
-      (!rights.is_known || (!rights.shares_user_namespace && has_idmapped_ring(mounts_seen_by(request.process())))))
-    return false;
-  return !is_capable(rights, CAP_FSETID, &attr);
+  return !has_hidden_ids(request, rights) && !is_capable(rights, CAP_FSETID, &attr);
 }
 
 awaitable<Result<wire::Attr>> Operations::set_mode(Ino ino, std::uint32_t mode) {

@@ -1,5 +1,6 @@
 """Programs on two mounts share a database, a queue and directories. Usage: across_mounts.py MOUNT MOUNT"""
 
+import contextlib
 import ctypes
 import errno
 import multiprocessing
@@ -11,6 +12,9 @@ import sqlite3
 import struct
 import sys
 import time
+
+from errors import error_of
+from waiting import wait_until
 
 ONE, OTHER = sys.argv[1:]
 
@@ -115,7 +119,99 @@ def handles_of_removed_inodes_are_stale():
     os.close(top)
 
 
+def an_nfs_server_finds_a_removed_directory_stale():
+    os.mkdir(f"{OTHER}/recreated")
+    directory = os.open(f"{ONE}/recreated", os.O_PATH)
+    os.rmdir(f"{OTHER}/recreated")
+    # The kernel keeps the attributes of a lookup for a moment.
+    wait_until("the directory has no name", lambda: os.fstat(directory).st_nlink == 0)
+    own = pathlib.Path("/proc/self/comm")
+    for command, wanted in (("ganesha.nfsd", errno.ESTALE), (own.read_text().strip(), errno.ENOENT)):
+        own.write_text(command)
+        for call in (os.stat, os.unlink, os.mkdir):
+            assert error_of(lambda: call("name", dir_fd=directory)) == wanted, (command, call)
+    os.close(directory)
+
+
+def overwrite(path, stop):
+    file = os.open(path, os.O_WRONLY)
+    while not stop.is_set():
+        os.pwrite(file, b"x", 0)
+
+
+@contextlib.contextmanager
+def in_background(work, path):
+    stop = multiprocessing.Event()
+    process = multiprocessing.Process(target=work, args=(path, stop))
+    process.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        process.join()
+    assert process.exitcode == 0
+
+
+@contextlib.contextmanager
+def as_user(uid):
+    os.seteuid(uid)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
+
+
+def a_file_that_is_written_follows_another_mounts_chmod():
+    if os.geteuid() != 0:
+        return
+    pathlib.Path(f"{ONE}/busy").touch()
+    with in_background(overwrite, f"{ONE}/busy"), in_background(overwrite, f"{ONE}/busy"):
+        for turn in range(40):
+            os.chmod(f"{OTHER}/busy", 0o644)
+            os.stat(f"{ONE}/busy")
+            os.chmod(f"{OTHER}/busy", 0o600)
+            with as_user(1234):
+                assert error_of(lambda: os.close(os.open(f"{ONE}/busy", os.O_RDONLY))) == errno.EACCES, turn
+
+
+def the_end_of_a_file_that_is_written_follows_a_truncation():
+    pathlib.Path(f"{ONE}/shrinking").touch()
+    for flags in (os.O_RDONLY, os.O_RDWR):
+        file = os.open(f"{ONE}/shrinking", flags)
+        with in_background(overwrite, f"{OTHER}/shrinking"):
+            for turn in range(12):
+                for size in (100_000, 10):
+                    os.truncate(f"{OTHER}/shrinking", size)
+                    assert os.lseek(file, 0, os.SEEK_END) == size, (flags, turn, size)
+        os.close(file)
+
+
+def replace_again_and_again(path, stop):
+    with as_user(1234):
+        while not stop.is_set():
+            pathlib.Path(path + ".new").touch()
+            assert error_of(os.rename, path + ".new", path) in (0, errno.EPERM)
+            assert error_of(os.unlink, path) in (0, errno.EPERM, errno.ENOENT)
+
+
+def a_sticky_directory_protects_a_file_that_another_mount_has_just_made():
+    if os.geteuid() != 0:
+        return
+    os.mkdir(f"{ONE}/sticky")
+    os.chmod(f"{ONE}/sticky", 0o1777)
+    path = f"{OTHER}/sticky/name"
+    with in_background(replace_again_and_again, f"{ONE}/sticky/name"):
+        for turn in range(60):
+            pathlib.Path(path + ".roots").touch()
+            os.rename(path + ".roots", path)
+            time.sleep(0.003)
+            assert os.stat(path).st_uid == 0, turn
+            os.unlink(path)
+
+
 for check in (commits_in_wal_mode_stay, each_job_is_claimed_once, moved_directories_are_found,
-              handles_of_removed_inodes_are_stale):
+              handles_of_removed_inodes_are_stale, an_nfs_server_finds_a_removed_directory_stale,
+              a_file_that_is_written_follows_another_mounts_chmod, the_end_of_a_file_that_is_written_follows_a_truncation,
+              a_sticky_directory_protects_a_file_that_another_mount_has_just_made):
     check()
     print(check.__name__.replace("_", " "), flush=True)

@@ -8,11 +8,11 @@ start_ring a
 mount_ring one a
 mount_ring other a
 one=$(at one) other=$(at other)
+chmod 755 "$work" "$work/mnt"
 python3 "$here/coherence/across_mounts.py" "$one" "$other"
 
 if [ "$(id -u)" -eq 0 ]; then
   step "a removed ACL entry is not remembered under a new name"
-  chmod 755 "$work" "$work/mnt"
   as_user() { setpriv --reuid 1234 --regid 1234 --clear-groups "$@"; }
   for way in lookup listing; do
     mkdir -p "$one/$way/old"

@@ -39,6 +39,16 @@ install -d -m 1733 "$m/drop"
 install -o $user -g $group /dev/null "$m/denied"
 setfacl -m u:77:- "$m/denied"
 install -m 622 /dev/null "$m/mailbox"
+install -m 644 /dev/null "$m/open/for-other"
+setfacl -m u:77:rw,o::r,g::r,g:$group:r "$m/open/for-other"
+mkdir "$m/open/directory-for-other"
+setfacl -m u:77:rwx,o::rx,g::rx,g:$group:rx "$m/open/directory-for-other"
+install -d -m 1777 -o $user -g 77 "$m/sticky-of-foreign-group"
+install -m 666 /dev/null "$m/sticky-of-foreign-group/roots"
+install -d -m 744 "$m/listable"
+setfacl -m u:77:rwx "$m/listable"
+mkdir "$m/listable/inner"
+install -m 644 /dev/null "$m/listable/inner/file"
 
 cat >"$work/inside.sh" <<'INSIDE'
 set -eu
@@ -54,7 +64,7 @@ setfacl -d -m g:0:r m/directory
 setfattr -n user.any m/shared
 setfattr -x user.any m/shared
 touch m/shared
-rm m/sticky/roots m/open/roots
+rm m/sticky/roots m/open/roots m/sticky-of-foreign-group/roots
 getfacl -cn m/open | grep -q '^default:group:0:rwx'
 # The kernel leaves the checks for FS_IOC32_SETFLAGS to the mount.
 python3 -c 'import fcntl; fcntl.ioctl(open("m/made"), 0x40046602, bytes(8))'
@@ -70,13 +80,16 @@ for file in team/file team/new foreign-group granted/new drop/new mailbox; do ec
 echo more >>m/his
 rm m/his
 getfacl -cn m/listed 2>/dev/null | grep -q '^user:0:rw-' || { echo "the list says $(getfacl -cn m/listed)"; exit 1; }
+ls m/listable >/dev/null
 for forbidden in 'rm -f m/roots' 'mv m/roots m/taken' 'mv m/made m/roots' 'chmod 777 m/roots' 'chmod 700 m' 'touch -d yesterday m' \
   'rm -f m/shared' 'mv m/shared m/taken' 'mv m/made m/shared' 'rmdir m/open' 'chown 0 m/shared' 'chgrp 0 m/shared' \
   'touch -a -d yesterday m' 'touch -m -d yesterday m' 'setfacl -m u:0:r m/shared' 'setfacl -k m/open' \
   'ls m/drop' 'cat m/mailbox' 'ls m/granted-to-other' 'cat m/granted-to-other/file' 'mkdir m/granted-to-other/new' \
-  'rm -f m/granted-to-other/file' 'chmod 777 m/team' 'setfacl -m u:0:r m/denied'; do
-  if $forbidden 2>/dev/null; then echo "went well: $forbidden"; exit 1; fi
+  'rm -f m/granted-to-other/file' 'chmod 777 m/team' 'setfacl -m u:0:r m/denied' 'touch -c m/open/for-other' \
+  'mv m/open/directory-for-other m/directory' 'cat m/listable/inner/file'; do
+  if $forbidden 2>/dev/null; then echo "went well: $forbidden"; wrong=yes; fi
 done
+[ -z "${wrong-}" ]
 INSIDE
 chmod 755 "$work/programs" "$work/inside.sh"
 # He joins as what he is in there: root of his own namespace, whose keys would else be in /var/lib.
