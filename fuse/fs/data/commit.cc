@@ -78,12 +78,39 @@ awaitable<bool> WriteBehind::keeps_waiting(Ino ino, Time since) {
 }
 
 awaitable<Result<void>> WriteBehind::send_all(const std::set<Ino>* files) {
+  return send_files(files, nullptr);
+}
+
+awaitable<Result<WriteBehind::StuckFiles>> WriteBehind::send_unless_stuck(const std::set<Ino>* files) {
+  StuckFiles stuck;
+  CO_TRY_VOID(co_await send_files(files, core_.attrs.has_seen_classes() ? &stuck : nullptr));
+  co_return stuck;
+}
+
+awaitable<void> WriteBehind::commit_and_tell(std::shared_ptr<InodeState> inode, OneShot<Result<void>> done) {
+  done.set(co_await commit(std::move(inode)));
+}
+
+awaitable<Result<void>> WriteBehind::commit_unless_stuck(std::shared_ptr<InodeState> inode, StuckFiles& stuck) {
+  constexpr Duration kCheckStuckEvery = 100ms;
+  if (core_.tasks.stopping()) co_return co_await commit(std::move(inode));
+  const OneShot<Result<void>> done;
+  if (!is_stuck(*inode)) core_.tasks.spawn("commit unless stuck", commit_and_tell(inode, done));
+  while (!is_stuck(*inode) && !core_.tasks.stopping())
+    if (auto ended = co_await done.wait_for(core_.runtime(), kCheckStuckEvery); ended && (*ended || !is_stuck(*inode)))
+      co_return *std::move(ended);
+  stuck[inode->ino] = inode->writing.unsent().bytes();
+  co_return Result<void>();
+}
+
+awaitable<Result<void>> WriteBehind::send_files(const std::set<Ino>* files, StuckFiles* stuck) {
   std::vector<std::shared_ptr<InodeState>> unsent;
   for (const auto& [ino, inode] : core_.inodes.all())
     if (!inode->writing.unsent().empty() && (!files || files->contains(ino))) unsent.push_back(inode);
   Result<void> all;
   const auto commit_one = [&](std::size_t i) -> awaitable<Result<void>> {
-    if (auto done = co_await commit(unsent[i]); !done && !unsent[i]->writing.unsent().empty()) all = std::move(done);
+    auto done = co_await (stuck != nullptr ? commit_unless_stuck(unsent[i], *stuck) : commit(unsent[i]));
+    if (!done && !unsent[i]->writing.unsent().empty()) all = std::move(done);
     co_return Result<void>();
   };
   CO_TRY_VOID(co_await at_once(core_.runtime(), unsent.size(), kBlocksInFlight, commit_one));

@@ -51,6 +51,7 @@ void Compactor::count_dead(const wire::Attr& attr, std::uint64_t bytes, std::uin
   auto& count = *counts_.find(attr.ino());
   count.dead += bytes;
   count.step = step;
+  count.storage_class = class_of(attr);
   if (count.dead >= step) start(attr.ino());
 }
 
@@ -96,7 +97,7 @@ awaitable<void> Compactor::run(Ino ino) {
     count->dead = 0;
     const auto begun_with = *count;
     ended_.notify_all();
-    const auto place = co_await places_.acquire();
+    const auto place = co_await places_.acquire(begun_with.storage_class, begun_with.storage_class);
     if (const auto done = co_await compact(ino, std::min(begun_with.step, kCompactionStepMin)); !done) {
       REACHED("compaction fails");
       spdlog::debug("inode {:x} was not compacted: {}", ino, done.error().text());

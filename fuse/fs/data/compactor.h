@@ -14,6 +14,7 @@
 #include <string>
 
 #include "fuse/fs/core/core.h"
+#include "fuse/fs/data/class_places.h"
 #include "fuse/fs/data/commit_plan.h"
 #include "proto/base/lru.h"
 #include "proto/base/range_set.h"
@@ -64,6 +65,7 @@ class Compactor {
  private:
   struct Count {
     std::uint64_t dead = 0, step = 0;
+    ClassNumber storage_class = kDefaultClass;
     Duration retry_after{};  ///< This is zero unless the last attempt has failed.
   };
 
@@ -87,7 +89,7 @@ class Compactor {
   Core& core_;
   Lru<Ino, Count> counts_;
   std::set<Ino> running_, retrying_;
-  Semaphore places_{2};
+  ClassPlaces places_{2};
   Signal ended_;
 };
 

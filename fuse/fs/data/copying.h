@@ -5,12 +5,13 @@
 // contents are left to the program that asked, to read and to write.
 //
 // Owner: FileSystem. Thread: the Runtime's. Errors: not_supported: read and write it; those of a commit.
-// Limits: kCopyBytesMax a call, kBlocksInFlight blocks at once.
+// Limits: kCopyBytesMax a call, kBlocksInFlight blocks at once for each pair of classes.
 
 #include <memory>
 #include <vector>
 
 #include "fuse/fs/core/core.h"
+#include "fuse/fs/data/class_places.h"
 #include "fuse/fs/data/quotas.h"
 #include "fuse/fs/data/write_behind.h"
 #include "proto/base/tunable.h"
@@ -57,7 +58,7 @@ class Copying {
   Core& core_;
   WriteBehind& writes_;
   Quotas& quotas_;
-  Semaphore places_{kBlocksInFlight};
+  ClassPlaces places_{kBlocksInFlight};
 };
 
 }  // namespace chordfs::fs

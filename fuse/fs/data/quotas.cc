@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
@@ -48,11 +49,11 @@ struct Quotas::Account {
   Ino dir = 0;
   std::uint64_t tenure = 0;  ///< The grant is from this MountSession::tenure(). 0: nothing was granted yet.
   wire::Amount limit;
-  wire::Amount left;       ///< Granted and not used.
-  wire::Amount granted;    ///< `left` after the last grant.
-  wire::Amount unsettled;  ///< Used, and perhaps not in the directory's sum.
-  wire::Amount in_calls;   ///< Of that, by calls that have not ended.
-  std::set<Ino> written;   ///< Files that may have some of it unsent.
+  wire::Amount left;                    ///< Granted and not used.
+  wire::Amount granted;                 ///< `left` after the last grant.
+  wire::Amount unsettled;               ///< Used, and perhaps not in the directory's sum.
+  wire::Amount in_calls;                ///< Of that, by calls that have not ended.
+  std::map<Ino, std::int64_t> written;  ///< These files may have so many bytes of it unsent.
   std::uint64_t demands = 0;
   /// While the lease with this stamp holds and Quotas::recalls_ has this value, nobody has made a demand.
   std::uint64_t stamp = 0, recalls = 0;
@@ -83,7 +84,7 @@ Quotas::Charge::Charge(Accounts accounts, wire::Amount amount, Ino file)
 Quotas::Charge::~Charge() {
   for (const auto& account : accounts_) {
     account->in_calls = account->in_calls - amount_;
-    if (file_ != 0) account->written.insert(file_);
+    if (file_ != 0) account->written[file_] += amount_.bytes();
   }
 }
 
@@ -188,7 +189,8 @@ awaitable<Result<Quotas::Charge>> Quotas::charge_move(Ino ino, Ino from, Ino to)
   if (!attr) co_return attr.error();
   auto amount = wire::amount_of(used_bytes(*attr), 1);
   if (attr->type() == wire::FILE_DIRECTORY && attr->nlink() > 0) {
-    CO_TRY_VOID(co_await writes_.send_all());
+    CO_TRY(const auto stuck, co_await writes_.send_unless_stuck());
+    for (const auto& [file, bytes] : stuck) amount = amount + wire::amount_of(bytes, 0);
     CO_TRY_VOID(co_await settle_sums(core_.client));
     CO_TRY(const auto below, co_await read_sum(core_.client, ino));
     amount = amount + below.sum();
@@ -286,21 +288,42 @@ awaitable<Result<void>> Quotas::wait_for_room(std::shared_ptr<Account> account, 
   }
 }
 
-/// Afterwards the directory's sum has what calls had added that were over before.
+/// What is unsent from before the quota, or from an earlier process of this mount, was never charged.
+awaitable<Result<void>> Quotas::send_uncharged(Account& account) {
+  CO_TRY(const auto stuck, co_await writes_.send_unless_stuck());
+  for (const auto& [ino, bytes] : stuck) {
+    const auto file = core_.inodes.find(ino);
+    CO_TRY(const auto dirs, co_await core_.ancestors.with_quota(file ? file->attr.parent() : 0));
+    if (std::ranges::count(dirs, account.dir) == 0 || account.written.contains(ino)) continue;
+    const auto amount = wire::amount_of(bytes, 0);
+    account.written[ino] = amount.bytes();
+    account.unsettled = account.unsettled + amount;
+  }
+  co_return Result<void>();
+}
+
+/// Afterwards the directory's sum has what calls had added that were over before. Dirty data that its storage class
+/// does not take stays charged.
 awaitable<Result<void>> Quotas::settle(Account& account, bool whole_ring) {
+  if (account.tenure == 0) CO_TRY_VOID(co_await send_uncharged(account));
   const auto over = account.unsettled - account.in_calls;
-  auto written = std::exchange(account.written, {});
-  // What is unsent from before the quota, or from an earlier process of this mount, was never charged.
-  auto done = co_await writes_.send_all(account.tenure == 0 ? nullptr : &written);
+  const auto written = std::exchange(account.written, {});
+  const auto keys = std::views::keys(written);
+  const std::set<Ino> files(keys.begin(), keys.end());
+  const auto stuck =
+      account.tenure == 0 && files.empty() ? WriteBehind::StuckFiles() : co_await writes_.send_unless_stuck(&files);
+  auto done = stuck ? Result<void>() : stuck.error();
   // It is not known which arcs an earlier process has changed.
   whole_ring = whole_ring || (account.tenure == 0 && core_.memos.generation() > 0);
   if (done && !planted(Defect::ceiling_lowered_unsettled))
     done = co_await (whole_ring ? settle_sums(core_.client) : core_.metadata.settle_own_changes());
   REACHED_IF(!done, "quota cannot settle");
-  if (done)
-    account.unsettled = account.unsettled - over;
-  else
-    account.written.merge(written);
+  if (done) account.unsettled = account.unsettled - over;
+  for (const auto& [ino, bytes] : written) {
+    if (done && !stuck->contains(ino)) continue;
+    account.written[ino] += bytes;
+    if (done) account.unsettled.set_bytes(account.unsettled.bytes() + bytes);
+  }
   co_return done;
 }
 

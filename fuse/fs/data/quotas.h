@@ -98,6 +98,7 @@ class Quotas {
   awaitable<Result<void>> try_for_room(std::shared_ptr<Account> account, wire::Amount amount);
   /// The caller has the account's turn.
   awaitable<Result<wire::Grant>> ask(Account& account, Asking asking);
+  awaitable<Result<void>> send_uncharged(Account& account);
   awaitable<Result<void>> settle(Account& account, bool whole_ring);
   awaitable<void> watch(std::shared_ptr<Account> account);
   /// False: the account is closed.

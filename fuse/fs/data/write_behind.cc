@@ -249,6 +249,13 @@ bool WriteBehind::is_cache_full() const {
   return core_.dirty.bytes() + core_.dirty.handoff_bytes() >= core_.sizes.dirty_bytes;
 }
 
+bool WriteBehind::is_stuck(const InodeState& inode) const {
+  constexpr Duration kStuckAfter = 2s;
+  const auto& queue = queue_of(inode);
+  return queue.has_failed ||
+         (queue.under_way > 0 && core_.runtime().now() >= std::max(queue.busy_since, queue.progress_at) + kStuckAfter);
+}
+
 std::uint64_t WriteBehind::dirty_limit_for(const InodeState& inode) const {
   const auto limit = core_.sizes.dirty_bytes;
   if (!core_.attrs.has_seen_classes()) return limit;
@@ -424,7 +431,7 @@ void WriteBehind::store(const std::shared_ptr<InodeState>& inode, const std::sha
   upload->error.reset();
   note_slow_uploads();
   auto& queue = queue_of(class_of_block(upload->block));
-  ++queue.under_way;
+  if (queue.under_way++ == 0) queue.busy_since = core_.runtime().now();
   queue.places_wanted += places_for(*upload);
   core_.tasks.spawn("store a block", store_block(inode, upload, may_wait));
 }
@@ -489,6 +496,7 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
     core_.dirty.changed().notify_all();
     done = co_await put(*inode, *upload);
   }
+  queue.has_failed = !done;
   queue.disks_full = done.code() == Errc::disk_full;
   if (done) {
     upload->state = Upload::State::stored;

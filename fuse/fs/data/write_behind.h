@@ -86,6 +86,10 @@ class WriteBehind {
                                  Unlock* unlock = nullptr);
   /// The same for these files, or for all; and the arcs have the journal, too. What is lost for good does not count.
   awaitable<Result<void>> send_all(const std::set<Ino>* files = nullptr);
+  /// Does the same, but leaves out the files of a storage class that is full or does not answer. Returns how many dirty
+  /// bytes each of these has.
+  using StuckFiles = std::map<Ino, std::uint64_t>;
+  awaitable<Result<StuckFiles>> send_unless_stuck(const std::set<Ino>* files = nullptr);
   /// Returns the failure that a write has to report.
   Result<void> take_error(OpenFile& file);
   /// Has the arcs delete blocks that were stored and that no commit will name. Call when no program here has the file
@@ -109,7 +113,9 @@ class WriteBehind {
     std::size_t under_way = 0;
     std::size_t places_wanted = 0;   ///< They take so many places together.
     Time progress_at = Time::min();  ///< A block was stored or moving then, or the trash was making room for one.
-    bool disks_full = false;         ///< The last block was refused for that.
+    Time busy_since{};               ///< The queue has not been empty since then.
+    bool has_failed = false;         ///< The last block was not stored,
+    bool disks_full = false;         ///< and this was the reason.
     std::multimap<Time, Ino> waiting_pages;  ///< Writes from mappings that wait for room, by their arrival.
   };
   UploadQueue& queue_of(ClassNumber number) const;
@@ -120,6 +126,7 @@ class WriteBehind {
   /// others do not use, like the dynamic thresholds of shared buffers in switches.
   std::uint64_t dirty_limit_for(const InodeState& inode) const;
   bool is_cache_full() const;
+  bool is_stuck(const InodeState& inode) const;
   /// What one call has written.
   struct Taken {
     std::uint64_t first_change = 0, offset = 0;
@@ -197,6 +204,10 @@ class WriteBehind {
   awaitable<bool> keeps_waiting(Ino ino, Time since);
   /// Repeats a commit that finds the ring unavailable, and moves `begun` past the failures that it has outlasted.
   awaitable<Result<void>> commit_until_timeout(std::shared_ptr<InodeState> inode, Goal goal, Failures::Mark& begun);
+  awaitable<void> commit_and_tell(std::shared_ptr<InodeState> inode, OneShot<Result<void>> done);
+  awaitable<Result<void>> commit_unless_stuck(std::shared_ptr<InodeState> inode, StuckFiles& stuck);
+  /// `stuck` is null if every class is waited for.
+  awaitable<Result<void>> send_files(const std::set<Ino>* files, StuckFiles* stuck);
   awaitable<Result<void>> commit_up_to(std::shared_ptr<InodeState> inode, Goal goal);
   /// `packs`: if the file has many loose extents, they are packed into a block.
   awaitable<Result<Progress>> commit_extents(std::shared_ptr<InodeState> inode, Pieces pieces, bool packs, Goal goal);

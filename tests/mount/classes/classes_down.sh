@@ -17,6 +17,10 @@ head -c 1M /dev/urandom >"$work/contents"
 # The kernel has fewer slots for read-ahead.
 count=80
 for name in $(seq -f scratch/%g $count) safe/buffered safe/direct; do cp "$work/contents" "$(at writer)/$name"; done
+mkdir "$(at writer)"/{,safe/}limited
+for name in limited safe/limited; do chordfs quota set /$name --size 4M; done
+mkdir "$(at writer)/limited/scratch"
+chordfs class set /limited/scratch scratch
 sync "$(at writer)"
 wait_whole a
 
@@ -37,6 +41,23 @@ wait_until "all readers have opened their files" 120 all_wait
 timeout -s KILL 120 cmp "$m/safe/buffered" "$work/contents" || fail "a read waits behind those of another class"
 timeout -s KILL 120 dd if="$m/safe/direct" iflag=direct bs=1M status=none | cmp - "$work/contents"
 step "a file of another class is read while $count programs wait"
+
+for number in $(seq 12); do
+  python3 -c 'import os, sys
+source, target = os.open(sys.argv[1], os.O_RDONLY), os.open(sys.argv[2], os.O_WRONLY | os.O_CREAT)
+assert os.copy_file_range(source, target, 1 << 20) > 0' "$m/scratch/$number" "$m/safe/copy$number" &
+  readers+=($!)
+done
+dd if="$work/contents" of="$m/limited/scratch/waiting" bs=1M conv=fsync status=none &
+readers+=($!)
+has_written() { [ "$(awk '$1 == "wchar:" { print $2 }' "/proc/${readers[-1]}/io")" -ge $((1 << 20)) ] || [ -s "$m/limited/scratch/waiting" ]; }
+wait_until "the writer has dirty data" 120 has_written
+wait_until "the copies have begun" 120 test -e "$m/safe/copy12"
+for name in safe/copied safe/limited/file limited/{1,2}; do
+  timeout -s KILL 120 cp "$m/safe/buffered" "$m/$name" || fail "the copy $name waits for another class"
+done
+fails_saying 'quota' timeout -s KILL 120 dd if=/dev/zero of="$m/limited/beyond" bs=1M count=2 status=none
+step "files of another class are copied, also below the quota of a writer that waits"
 
 launch_node c
 node_serves c
