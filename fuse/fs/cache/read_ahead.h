@@ -16,6 +16,8 @@ TUNABLE(std::uint64_t, kLargeReadBytes, 64U << 10, 2048);
 
 /// After a seek, a stream begins only once so many requests have followed. Fewer may be the parts of one random read.
 inline constexpr int kRequestsAfterSeek = 3;
+/// They must also have read so much, because a stream fetches whole blocks. A few pages in a row may be one record.
+TUNABLE(std::uint64_t, kBytesAfterSeek, 256U << 10, 0);
 
 class ReadAhead {
  public:
@@ -37,7 +39,9 @@ class ReadAhead {
     }
     const bool is_first = next_ == 0;
     if (!is_first) requests_awaited_ = follows ? std::max(requests_awaited_ - 1, 0) : kRequestsAfterSeek;
-    const bool goes_on = !is_first && requests_awaited_ == 0;
+    if (!is_first) bytes_awaited_ = follows ? bytes_awaited_ : kBytesAfterSeek;
+    bytes_awaited_ -= std::min(bytes_awaited_, to - from);
+    const bool goes_on = !is_first && requests_awaited_ == 0 && bytes_awaited_ == 0;
     next_ = follows ? std::max(next_, to) : to;
     Advice advice{goes_on || (to - from >= kLargeReadBytes && is_first && from == 0)};
     if (!goes_on) return advice;
@@ -58,6 +62,7 @@ class ReadAhead {
   std::uint64_t next_ = 0;        ///< Where the next request starts if it is read in order.
   std::uint64_t window_ = 0;      ///< Grows while it goes on like this.
   std::uint64_t fetched_to_ = 0;  ///< Advised so far.
+  std::uint64_t bytes_awaited_ = 0;
   int requests_awaited_ = 0;
 };
 

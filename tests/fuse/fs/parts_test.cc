@@ -69,7 +69,8 @@ TEST(ReadAhead, SmallAdjacentReadsAfterASeekBeginAStream) {
   ReadAhead ahead;
   ahead.read(0, 4096, kLarge);
   std::uint64_t at = 50 << 20;
-  for (int read = 0; read < kRequestsAfterSeek; ++read, at += 4096) ahead.read(at, at + 4096, kLarge);
+  for (const auto end = at + kBytesAfterSeek - 4096; at < end; at += 4096)
+    EXPECT_FALSE(ahead.read(at, at + 4096, kLarge).whole_blocks) << "this may be one record";
   EXPECT_TRUE(ahead.read(at, at + 4096, kLarge).whole_blocks);
 }
 
