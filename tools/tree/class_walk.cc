@@ -6,6 +6,7 @@
 #include <ratio>
 #include <utility>
 
+#include "proto/base/at_end.h"
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/client/whole_ring.h"
@@ -29,6 +30,18 @@ class HealthGate {
  public:
   HealthGate(RingClient& client, std::function<void(const std::string&)> paused)
       : client_(client), paused_(std::move(paused)) {}
+
+  /// A file gets its new class only if its blocks can follow, because its writers use that class at once. Call
+  /// release_file() after a success.
+  awaitable<Result<void>> admit_file(ClassNumber number, std::uint64_t bytes) {
+    CO_TRY_VOID(co_await admit_copy(number));
+    note_moved(number, 0);
+    auto& space = spaces_.at(number);
+    if (bytes > 0 && space.reserved + bytes + kBlockBytesMax > space.free) co_return Error{Errc::disk_full, {}};
+    space.reserved += bytes;
+    co_return Result<void>();
+  }
+  void release_file(ClassNumber number, std::uint64_t bytes) { spaces_.at(number).reserved -= bytes; }
 
   awaitable<Result<void>> admit_copy(ClassNumber number) {
     const auto turn = co_await looking_.acquire();
@@ -60,6 +73,7 @@ class HealthGate {
  private:
   struct Space {
     std::uint64_t free = UINT64_MAX, copies = 0;
+    std::uint64_t reserved = 0;  ///< Files that are moving will need so much more.
     bool is_full = false;
   };
 
@@ -213,6 +227,7 @@ class ClassWalk {
       co_await runtime.sleep(kRetryFullEvery);
       full_.reset(wanted);
       const auto again = co_await files_.get_attributes(entry.ino);
+      if (again && again->parent() != attr->parent()) co_return Result<void>();
       done = again ? co_await move_file(*again, wanted, moved) : again.error();
     }
     ++applied_.files;
@@ -231,6 +246,25 @@ class ClassWalk {
       co_return Result<void>();
     }
     if (full_[wanted] && class_of(attr) != wanted) co_return Error{Errc::disk_full, {}};
+    std::uint64_t reserved = 0;
+    const auto release = [&](std::uint64_t bytes) {
+      bytes = std::min(bytes, reserved);
+      gate_.release_file(wanted, bytes);
+      reserved -= bytes;
+    };
+    const AtEnd end([&] { release(reserved); });
+    if (class_of(attr) != wanted) {
+      if (attr.allocated() > 0 && !request_.ignores_health) {
+        // On disks that the classes share, each block that moves leaves space for the next.
+        const bool shares_disks =
+            covers_disks(classes_, wanted, class_of(attr)) || covers_disks(classes_, class_of(attr), wanted);
+        const auto needed = shares_disks ? 0 : attr.allocated();
+        CO_TRY_VOID(co_await gate_.admit_file(wanted, needed));
+        reserved = needed;
+      }
+      CO_TRY(const auto now, co_await files_.get_attributes(attr.ino()));
+      if (now.parent() != attr.parent()) co_return Error{Errc::not_found, "it has left its directory"};
+    }
     CO_TRY_VOID(co_await set_class(attr, wanted));
     if (attr.allocated() == 0) {
       // The file may have got blocks of its former class since it was listed.
@@ -244,6 +278,7 @@ class ClassWalk {
                        moved_at_ = files_.client().runtime().now();
                        retry_until_.erase(wanted);
                        gate_.note_moved(wanted, bytes);
+                       release(bytes);
                        advance(bytes);
                      }});
   }

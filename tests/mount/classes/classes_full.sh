@@ -78,6 +78,13 @@ chordfs class set /again fast
 wait_until "the class takes files again" 120 store again/file
 cmp "$m/db/0" "$work/contents"
 
+step "a file that is larger than the free space does not begin to move"
+mkdir "$m/archive/huge"
+head -c 270M /dev/zero | dd of="$m/archive/huge/file" bs=1M iflag=fullblock conv=fsync status=none
+fails_saying 'class fast is full' chordfs class set /archive/huge fast
+is "the blocks of the file" "$(classes_of_file /archive/huge/file)" slow
+rm -r "$m/archive/huge"
+
 step "a shortage on all other disks leaves the trash of the first ones alone"
 chordfs class create small --disks meta
 mkdir "$m/small"
