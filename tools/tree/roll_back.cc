@@ -301,6 +301,7 @@ class RollBack {
 
 awaitable<Result<RolledBack>> roll_back(FileSystem& files, Undo& undo, wire::Attr then, RollBackTarget target) {
   CO_TRY(auto plan, co_await plan_roll_back(files, std::move(then), target));
+  files.link_without_charge();
   RollBack all(files, undo, std::move(plan), target);
   co_return co_await all.run();
 }

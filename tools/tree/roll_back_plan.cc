@@ -30,6 +30,14 @@ Result<void> check_flags(const wire::Attr& attr, const std::string& path) {
       path, "would have to change, but is immutable or append-only: run chattr -ia on it first, or restore with --to");
 }
 
+/// Whole paths would take memory in proportion to the square of a tree's depth.
+std::string path_for_messages(const std::string& directory, const std::string& name) {
+  constexpr std::size_t kEndBytes = 1024;
+  auto path = joined(directory, name);
+  if (path.size() <= 2 * kEndBytes) return path;
+  return path.substr(0, path.rfind('/', kEndBytes / 2)) + "/..." + path.substr(path.find('/', path.size() - kEndBytes));
+}
+
 class RollBackPlanner {
  public:
   RollBackPlanner(FileSystem& files, SnapshotCut snapshot)
@@ -114,7 +122,7 @@ class RollBackPlanner {
         continue;
       }
       makes_directories = makes_directories || there.ino() == 0;
-      add({.parent = index, .name = name, .path = joined(dir.path, name), .then = attr, .today = there});
+      add({.parent = index, .name = name, .path = path_for_messages(dir.path, name), .then = attr, .today = there});
     }
 
     // Only the top of a mirror has the attribute.
@@ -185,7 +193,7 @@ class RollBackPlanner {
       for (auto* sum : {&freed, &by_class_[class_of(attr)].removed}) *sum = *sum + own;
       if (attr.type() != wire::FILE_DIRECTORY) continue;
       CO_TRY(auto entries, co_await read_entries(files_, attr.ino()));
-      for (auto& [name, below] : entries) left.emplace_back(std::move(below), joined(path, name));
+      for (auto& [name, below] : entries) left.emplace_back(std::move(below), path_for_messages(path, name));
     }
     co_return freed;
   }

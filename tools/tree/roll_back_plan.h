@@ -29,7 +29,8 @@ struct RollBackPlan {
   };
   struct Directory {
     std::size_t parent = 0;  ///< This is an earlier place in `directories`, except for the first.
-    std::string name, path;
+    std::string name;
+    std::string path;        ///< This is for messages. A very long one lacks its middle.
     wire::Attr then, today;  ///< `today` has no inode number if the directory is to be made.
     bool changes_quota = false;
     std::vector<std::string> removals = {};

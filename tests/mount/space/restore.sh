@@ -126,6 +126,16 @@ echo changed | dd of=linked/inner/one conv=notrunc status=none
 chordfs snapshot restore linked good
 cmp linked/{,.snapshots/good/}inner/two
 
+step "a second name comes back into a quota that has no room for the file"
+mkdir -p across/{first,second}
+head -c 2M /dev/urandom >across/first/file
+ln across/{first,second}/file
+chordfs quota set across/second --size 1M
+chordfs snapshot across good >/dev/null
+rm across/second/file
+chordfs snapshot restore across good
+is "the names of the file" "$(stat -c %h across/second/file)" 2
+
 step "nobody covers .snapshots"
 mkdir -p home/other/good
 must_fail "a rename over .snapshots" mv -T home/other home/.snapshots
