@@ -66,7 +66,7 @@ void Arcs::watch_first_disk() {
   REACHED_IF(is_offline, "node withdraws for a hung disk");
   if (is_offline)
     news_log_.warn(
-        "a write to this node's first disk hangs, so the node withdraws from the ring until the disk responds. "
+        "this node's first disk hangs, so the node withdraws from the ring until the disk responds. "
         "Check dmesg and smartctl -a");
   else
     news_log_.inform("this node's first disk responds again");

@@ -1,5 +1,5 @@
 #pragma once
-// The StallWatch tells whether a write to the node's first disk hangs. It counts in Raft ticks, so that a process which
+// The StallWatch tells whether the node's first disk hangs. It counts in Raft ticks, so that a process which
 // was suspended does not blame its disk. Owner: Arcs. Thread: the Runtime's.
 
 #include <algorithm>
@@ -16,18 +16,27 @@ class StallWatch {
   /// Then it withdraws from the ring, so that the others treat it as a frozen node.
   static constexpr Duration kHungAfter = 10s;
 
-  explicit StallWatch(const PendingRequests& writes) : writes_(writes) {}
+  /// Reads may queue for long on a sound disk.
+  static constexpr Duration kReadsHungAfter = 30s;
+
+  StallWatch(const PendingRequests& writes, const PendingRequests& reads) : writes_(writes), reads_(reads) {}
 
   /// A write that waits for free space is no stall.
-  void tick(bool is_full) { stall_ = is_full ? Duration() : std::min(writes_.without_progress(), stall_ + kRaftTick); }
+  void tick(bool is_full) {
+    stall_ = is_full ? Duration() : std::min(writes_.without_progress(), stall_ + kRaftTick);
+    read_stall_ = std::min(reads_.without_progress(), read_stall_ + kRaftTick);
+  }
 
-  /// Returns 0 until a write has taken kSlowAfter.
-  Duration stall() const { return stall_ < kSlowAfter ? Duration() : stall_; }
-  bool is_hung() const { return stall_ >= kHungAfter; }
+  /// Returns 0 until a write has taken kSlowAfter, or reads hang.
+  Duration stall() const {
+    return std::max(stall_ < kSlowAfter ? Duration() : stall_,
+                    read_stall_ < kReadsHungAfter ? Duration() : read_stall_);
+  }
+  bool is_hung() const { return stall() >= kHungAfter; }
 
  private:
-  const PendingRequests& writes_;
-  Duration stall_{};
+  const PendingRequests &writes_, &reads_;
+  Duration stall_{}, read_stall_{};
 };
 
 }  // namespace chordfs

@@ -173,6 +173,18 @@ awaitable<Result<void>> RealDisk::read_at(std::shared_ptr<const RecordView> view
   });
 }
 
+awaitable<Result<void>> RealDisk::check_in_place() {
+  return submit<void>(readers_, "", [this]() -> Result<void> {
+    // RocksDB replaces this file by a rename, so it is never missing.
+    const auto current = directory_ / "records" / "CURRENT";
+    struct stat status{};
+    const bool is_missing = ::stat(current.c_str(), &status) != 0 && errno == ENOENT;
+    if (const auto device = filesystem(); !is_missing && (device == 0 || device == device_)) return {};
+    return {Errc::io_error,
+            fmt::format("the metadata database in {} was removed or unmounted while the node ran", path())};
+  });
+}
+
 awaitable<Result<void>> RealDisk::put_file(std::string name, std::vector<Bytes> pieces, Room purpose) {
   check_file_name(name);
   return submit<void>(writers_, name,

@@ -58,6 +58,7 @@ class RealDisk final : public Disk {
   awaitable<Result<void>> read_at(std::shared_ptr<const RecordView> view,
                                   std::move_only_function<void(const RecordView&)> look) override;
   std::optional<Error> damage() const override { return records_->damage(); }
+  awaitable<Result<void>> check_in_place() override;
   awaitable<Result<void>> put_file(std::string name, std::vector<Bytes> pieces, Room purpose = Room::blocks) override;
   awaitable<Result<Bytes>> read_file(std::string name, std::uint64_t offset, std::size_t size) override;
   awaitable<Result<void>> erase_file(std::string name) override;
@@ -99,6 +100,7 @@ class RealDisk final : public Disk {
   asio::any_io_executor executor_;
   std::filesystem::path directory_;
   const std::uint64_t pool_ = pool_of(directory_.string());
+  const std::uint64_t device_ = RealDisk::filesystem();
   DirectoryLock lock_;
   std::unique_ptr<RecordEngine> records_;
   std::unique_ptr<FileDirectory> files_;

@@ -101,7 +101,8 @@ awaitable<void> StoreWatch::test_writes() {
     co_await client_.runtime().sleep(kTestStoreEvery);
     Batch batch;
     batch.erase(keys::node("test"));
-    const auto written = co_await disk_.commit(std::move(batch), Sync::yes);
+    auto written = co_await disk_.commit(std::move(batch), Sync::yes);
+    if (written.code() != Errc::io_error) written = co_await disk_.check_in_place();
     if (written.code() == Errc::io_error && !damage()) co_return end_node_(written.error());
   }
 }

@@ -262,6 +262,7 @@ awaitable<Result<Volume::Sizes>> BlockDisk::sizes_of(std::vector<std::string> na
 }
 
 awaitable<Result<DiskSpace>> BlockDisk::space() {
+  const auto noted = space_requests_.begin();
   auto found = co_await unless_failed<DiskSpace>([&] { return volume_.space(); });
   if (found) space_ = *found;
   if (found.code() == Errc::io_error && extra_) fail(found.error().context, Failure::Kind::absent);

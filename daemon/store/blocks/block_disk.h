@@ -56,6 +56,8 @@ class BlockDisk final : public Volume {
 
   /// Returns true while any request to a further disk is running, even if it has timed out.
   bool is_busy() const { return !pending_.empty(); }
+  /// These calls of space() on the first disk queue behind its reads, so they show whether those hang.
+  const PendingRequests& space_requests() const { return space_requests_; }
 
   /// Returns what space() has found last.
   const DiskSpace& last_space() const { return space_; }
@@ -124,7 +126,7 @@ class BlockDisk final : public Volume {
   Volume& volume_;
   std::function<void()> failed_;
   IoScheduler scheduler_{runtime_};
-  PendingRequests pending_{runtime_};
+  PendingRequests pending_{runtime_}, space_requests_{runtime_};
   DiskWrites writes_{runtime_};
   std::optional<Failure> failure_;
   std::string owner_line_;

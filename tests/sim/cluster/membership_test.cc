@@ -335,6 +335,18 @@ TEST(FirstDisk, ThatHangsWithdrawsItsNodeUnlessThatIsTheOnlyVoter) {
   }
 }
 
+TEST(FirstDisk, WhoseReadsHangWithdrawsItsNode) {
+  Cluster bed(3, {.arc_bits = 0, .evict_after = 1h});
+  const auto node = bed.order[2];
+  auto& latency = bed.ring.disk(node).options().latency;
+  const auto usual = std::exchange(latency.read, 200s);
+  bed.wait(50s);
+  EXPECT_TRUE(bed.health().nodes.at(node).stalled_for);
+  latency.read = usual;
+  EXPECT_EQ(bed.ring.settle(600s), "");
+  EXPECT_TRUE(bed.health().well());
+}
+
 TEST(Maintenance, LastsAtMostSevenDaysAndExpiresWithoutArc0) {
   Cluster bed(3);
   EXPECT_EQ(maintain(bed, 1, 7 * 24h + 1s), Errc::invalid);
