@@ -14,7 +14,7 @@ set(short addresses append append_whole bad_input basic beginnings bench big_fil
   local_reads system_calls docker mirror interfaces flushes write_verifier leave_keeps_voters foreign_blocks garbage_mounted
   forget_disk last_replica verify verify_lost verify_old recover_behind no_space returning adopt repair_limits sharing
   mirror_refusals drain_damaged narrow_uplink worker trace stalled_calls page_cache disk_cache device_flushes
-  container_root classes_full classes_down)
+  container_root classes_full classes_down vanished_disks)
 
 # These tests do noticeably more with CHORDFS_TEST_FULL=1. For full_ring, lost_node, memory, new_addresses and ring_gone
 # that is only the default number of arcs.

@@ -237,11 +237,15 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
       add_surplus(block, may_discard);
     }
     REACHED_IF(!surplus.empty(), "shard of an unfinished put is discarded");
-    for (const auto& block : blocks) {
+    for (bool has_asked_for_verify = false; const auto& block : blocks) {
       findings.add(*table, self, comparison, block);
       if (table->is_leaving(self) && comparison.is_lost(block)) {
         CO_TRY(const bool has_remains, co_await keeps_remains(table->id, self, block));
         if (has_remains) continue;
+        // This node may be the only one that counts the block as lost.
+        if (!std::exchange(has_asked_for_verify, true))
+          if (const auto asked = co_await ask_for_verify(client_); asked.code() != Errc::not_supported)
+            CO_TRY_VOID(asked);
       }
       const auto before = surplus.size();
       add_surplus(block, may_release);

@@ -92,8 +92,6 @@ awaitable<Result<int>> leave(RingClient& client, LeaveAsked asked) {
     auto after = look->health.map;
     std::erase_if(after.nodes, [&](const ClusterNode& one) { return one.answers && one.at == node; });
     warn_of_change(*look, look->health.map, after);
-    // The node that counts the lost blocks may be the one that leaves.
-    if (look->health.transfers.lost_blocks > 0) std::ignore = co_await ask_for_verify(client);
   }
   if (asked.no_wait) {
     fmt::print("{} is leaving the ring: see chordfs status\n", node.text());

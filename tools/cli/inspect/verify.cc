@@ -14,6 +14,7 @@
 #include "proto/base/text/utf8.h"
 #include "proto/client/whole_ring.h"
 #include "proto/fsck/ring_check.h"
+#include "proto/overview/health.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/output/text.h"
@@ -114,6 +115,10 @@ awaitable<void> keep_count(RingClient& client, const fsck::Report& report, bool 
     if (finding.kind == fsck::Finding::Kind::block_lost) lost.insert(finding.block);
     is_complete = is_complete && severity_of(finding.kind) != fsck::Severity::unknown;
   }
+  // Losses that the nodes count themselves go away with their cause, so only others are recorded.
+  if (!lost.empty())
+    if (const auto health = co_await look_at_health(client); health && health->transfers.lost_blocks == 0)
+      std::ignore = co_await ask_for_verify(client);
   std::ignore = co_await note_verify(client, lost.size(), is_complete);
 }
 
