@@ -135,9 +135,9 @@ void add_blocks(Page& page, const wire::BlockStatus& blocks) {
   for_each_disk("chordfs_data_disk_free_bytes", "Free space for blocks on the disk, in bytes.",
                 &wire::DiskStatus::free);
   page.family(MetricType::Gauge, "chordfs_metadata_disk_free_ratio",
-              "The free share of a first disk that takes no blocks.");
-  for (const auto& disk : blocks.disks())
-    if (disk.state() == "records" && disk.total() > 0)
+              "The free share of the first disk, on a node that has further disks.");
+  if (blocks.disks_size() > 1)
+    if (const auto& disk = blocks.disks(0); disk.total() > 0)
       page.row(static_cast<double>(disk.free()) / static_cast<double>(disk.total()),
                {{"path", printable(disk.path())}});
   for_each_disk("chordfs_data_disk_block_bytes", "The bytes of blocks on the disk.", &wire::DiskStatus::block_bytes);

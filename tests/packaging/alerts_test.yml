@@ -111,6 +111,16 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{alertname="ChordfsBlocksLost"}', value: 1}]
 
+  - name: one node is cut off from the others, but not from Prometheus
+    interval: 1m
+    input_series:
+      - {series: 'chordfs_ring_arcs_unavailable{job="storage",instance="a"}', values: 0x10}
+      - {series: 'chordfs_ring_arcs_unavailable{job="storage",instance="b"}', values: 32x10}
+      - {series: 'chordfs_arcs_leaderless{job="storage",instance="b"}', values: 32x10}
+      - {series: 'chordfs_led_arcs{job="storage",instance="b",copies="no_majority"}', values: 0x10}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 5m, exp_samples: []}
+
   - name: a first disk without blocks fills up
     interval: 1m
     input_series:

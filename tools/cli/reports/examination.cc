@@ -37,8 +37,8 @@ void look_at_disks(const RingLook& look, std::vector<Symptom>& found) {
   for (const auto& node : look.health.map.nodes)
     if (node.stalled_for)
       found.push_back({false,
-                       fmt::format("{}: its first disk has not finished a write for {}", printable(node.at.text()),
-                                   human(*node.stalled_for)),
+                       fmt::format("{}: its first disk has not finished a write or a read for {}",
+                                   printable(node.at.text()), human(*node.stalled_for)),
                        "the node rejoins once the disk responds: check it with dmesg and smartctl -a on that machine"});
   for (const auto& status : statuses) {
     if (status.disk_total() > 0 && status.disk_free() < status.disk_total() / kFreeOneIn)
@@ -46,8 +46,8 @@ void look_at_disks(const RingLook& look, std::vector<Symptom>& found) {
                        fmt::format("{}: only {} of {} are free on its disk", name_of_node(status),
                                    human(status.disk_free()), human(status.disk_total())),
                        "delete files, or add a node: chordfs invite node"});
-    for (const auto& disk : status.blocks().disks())
-      if (disk.state() == "records" && disk.free() < disk.total() / kFreeOneIn)
+    if (const auto& disks = status.blocks().disks(); disks.size() > 1)
+      if (const auto& disk = disks[0]; disk.free() < disk.total() / kFreeOneIn)
         found.push_back({false,
                          fmt::format("{}: only {} of {} are free on its first disk, {}", name_of_node(status),
                                      human(disk.free()), human(disk.total()), printable(disk.path())),

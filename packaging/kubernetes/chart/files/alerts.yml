@@ -23,10 +23,12 @@ groups:
           summary: "{{ $value }} arcs have one replica left"
           description: Losing one more disk would lose files. Start the nodes that are down, or add new ones.
 
+      # A node that is cut off finds no majority, so it counts only if no other node reaches everything.
       - alert: ChordfsNoMajority
         expr: >-
-          sum by (job) (chordfs_arcs_leaderless) + sum by (job) (chordfs_led_arcs{copies="no_majority"}) > 0
-          or max by (job) (chordfs_ring_arcs_unavailable) > 0
+          (sum by (job) (chordfs_arcs_leaderless) + sum by (job) (chordfs_led_arcs{copies="no_majority"}) > 0
+          or max by (job) (chordfs_ring_arcs_unavailable) > 0)
+          unless on (job) chordfs_ring_arcs_unavailable == 0
         for: 1m
         labels:
           severity: critical
