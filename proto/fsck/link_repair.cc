@@ -217,6 +217,7 @@ awaitable<Result<void>> remove_entry(Client& client, std::uint64_t dir, std::str
   step.set_dir(dir);
   step.set_name(std::move(name));
   step.set_expected(ino);
+  step.set_repairs(true);
   CO_TRY_VOID(accepted(co_await client.transact(std::move(transaction))));
   co_return Result<void>();
 }

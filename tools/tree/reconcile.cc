@@ -32,6 +32,7 @@ class RecordRepair {
       const auto dir = std::move(left.back());
       left.pop_back();
       if (dir.has_snapshots()) CO_TRY_VOID(co_await unmark(dir.ino()));
+      if (!dir.has_snapshots() && with_snapshots_.contains(dir.ino())) CO_TRY_VOID(co_await mark(dir.ino()));
       if (dir.read_only()) CO_TRY_VOID(co_await make_writable(dir.ino()));
       for (std::optional<std::uint64_t> cookie = 0; cookie;) {
         auto page = co_await tree_.list_after(dir.ino(), *cookie, kDirEntriesPerPageMax);
@@ -50,7 +51,7 @@ class RecordRepair {
     wire::Query query;
     query.mutable_get_inode()->set_ino(dir);
     CO_TRY(const auto answer, co_await tree_.ask_about(dir, std::move(query)));
-    co_return answer.has_value();
+    co_return answer && answer->inode().attr().nlink() > 0;
   }
 
   awaitable<void> note(std::uint64_t dir, std::string what) {
@@ -89,6 +90,7 @@ class RecordRepair {
     CO_TRY(const auto snapshots, co_await list_snapshots(client_));
     for (const auto& snapshot : snapshots) {
       CO_TRY(const bool is_there, co_await exists(snapshot.dir()));
+      if (is_there) with_snapshots_.insert(snapshot.dir());
       if (is_there) continue;
       const auto removed = co_await remove_snapshot(client_, snapshot);
       // A mirror may hold it.
@@ -100,14 +102,26 @@ class RecordRepair {
     co_return Result<void>();
   }
 
-  /// Only the catalog may take a mark away. A new cut also has the arcs trim what the lost snapshots have kept.
+  /// Only the catalog may change a mark, which it does for a snapshot that comes or goes. A new cut also has the arcs
+  /// trim what lost snapshots have kept.
+  awaitable<Result<void>> take_and_remove(std::uint64_t dir) {
+    // An interrupted run may have left its own.
+    CO_TRY(const auto left, co_await find_snapshot(client_, dir, kTemporaryName));
+    CO_TRY(auto taken, left ? Result<wire::Snapshot>(*left) : co_await take_snapshot(client_, dir, kTemporaryName));
+    co_return co_await remove_snapshot(client_, std::move(taken));
+  }
+
+  awaitable<Result<void>> mark(std::uint64_t dir) {
+    CO_TRY_VOID(co_await take_and_remove(dir));
+    co_await note(dir, "its snapshots are visible again");
+    co_return Result<void>();
+  }
+
   awaitable<Result<void>> unmark(std::uint64_t dir) {
     CO_TRY(const auto snapshots, co_await list_snapshots(client_, dir));
-    // An interrupted run may have left its own.
     const auto is_own = [](const wire::Snapshot& snapshot) { return snapshot.name() == kTemporaryName; };
     if (!std::ranges::all_of(snapshots, is_own)) co_return Result<void>();
-    CO_TRY(auto taken, snapshots.empty() ? co_await take_snapshot(client_, dir, kTemporaryName) : snapshots.front());
-    CO_TRY_VOID(co_await remove_snapshot(client_, std::move(taken)));
+    CO_TRY_VOID(co_await take_and_remove(dir));
     co_await note(dir, "it has no snapshots any more");
     co_return co_await wait_until_unmarked(client_, dir);
   }
@@ -125,6 +139,7 @@ class RecordRepair {
 
   RingClient& client_;
   TreeView tree_{client_, kRootIno, 0};
+  std::set<std::uint64_t> with_snapshots_;
   std::vector<std::string> lines_;
 };
 }  // namespace

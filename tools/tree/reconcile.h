@@ -9,8 +9,8 @@
 
 namespace chordfs::cli {
 
-/// Drops the records of lost directories and the flags that have no record, and returns a line for each. It needs a
-/// session, reads all directories, and can be repeated.
+/// Drops the records of lost directories, makes the flags agree with the records, and returns a line for each. It needs
+/// a session, reads all directories, and can be repeated.
 awaitable<Result<std::vector<std::string>>> reconcile_records(RingClient& client);
 
 }  // namespace chordfs::cli

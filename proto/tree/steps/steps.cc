@@ -294,7 +294,8 @@ Outcome StepRunner::remove_entry(const wire::RemoveEntry& step) {
   Entry found;
   if (!state_.entry(step.dir(), step.name(), found)) return refusal(Errc::not_found, "no such entry");
   if (found.ino != step.expected()) return found_instead(Errc::stale, found);
-  TRY_VOID(check_entry_flags(step.dir(), partition, kFlagsSticking));
+  if (!step.repairs() || !supports(state_.level(), feature::kLinkRepairs))
+    TRY_VOID(check_entry_flags(step.dir(), partition, kFlagsSticking));
   if (step.has_kept()) keep_name(state_, step.dir(), step.name(), found, step.kept());
   state_.erase_entry(step.dir(), step.name());
   directory_changed(step.dir(), std::move(partition), found.type, wire::FILE_NONE);

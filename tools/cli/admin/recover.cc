@@ -96,11 +96,11 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
     fmt::print("{} arcs have no complete replica left: {}\n", recovery.gone.size(), fmt::join(recovery.gone, " "));
   if (recovery.steps.empty()) {
     fmt::print("no other arc needs recovery: each has a majority of its replicas\n");
-    // An earlier run may have been interrupted.
+    // An earlier run may have been interrupted. One of version 0.4 has left no epoch, and has repaired nothing.
     if (sure && recovery.gone.empty()) {
       CO_TRY(const auto epoch, co_await recovery_epoch(client));
       if (epoch > 0) std::ignore = co_await ask_for_verify(client);
-      if (epoch > 0) CO_TRY_VOID(co_await reconcile(client));
+      CO_TRY_VOID(co_await reconcile(client));
     }
     co_return recovery.gone.empty() ? kDone : kFailed;
   }
