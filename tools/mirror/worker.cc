@@ -276,15 +276,16 @@ awaitable<Result<void>> Worker::finish_round(RingClient& source) {
     *mirror.mutable_committed() = point;
     REACHED_IF(synced.has_broken_names, "primary has broken names");
     mirror.set_source_sound_epoch(synced.has_broken_names ? 0 : epoch_of(point));
+    mirror.set_has_skipped(synced.has_skipped);
     if (!is_full) return;
     mirror.clear_is_recovered();
     mirror.mutable_verdict()->set_cut(mirror.base().cut());
     mirror.mutable_verdict()->clear_differences();
   };
-  const auto done =
-      co_await sync_and_commit({source, record_.committed().snapshot(), point.snapshot(), client_, site_.files,
-                                record_.base(), record_.source_sound_epoch() < epoch_of(point)},
-                               name_stem(kMirrored, record_, point.at(), point.snapshot().at()), commit);
+  const auto done = co_await sync_and_commit(
+      {source, record_.committed().snapshot(), point.snapshot(), client_, site_.files, record_.base(),
+       record_.has_skipped() || record_.source_sound_epoch() < epoch_of(point)},
+      name_stem(kMirrored, record_, point.at(), point.snapshot().at()), commit);
   if (done.code() == Errc::no_block || done.code() == Errc::corrupt || done.code() == Errc::disk_full)
     co_return Error{
         done.code(),

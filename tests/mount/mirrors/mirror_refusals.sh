@@ -31,13 +31,17 @@ fails_saying 'mirrors /data' try_add /copies/data "$token"
 fails_saying nested chordfs invite mirror /copies
 step "wrong targets are refused"
 
-mkdir "$a/shared" "$a/shared/home" "$b/work"
+mkdir "$a/shared" "$a/shared"/{home,other} "$b/work"
 echo old >"$b/work/old"
 add_mirror /shared
 chordfs mirror sync /shared
 chordfs snapshot /shared/home monday
+chordfs snapshot /shared/other monday
 chordfs snapshot / night
-mkdir "$a/shared/home/.snapshots"
+for name in home other; do
+  mkdir "$a/shared/$name/.snapshots"
+  echo $name >"$a/shared/$name/.snapshots/file"
+done
 echo later >"$a/shared/later"
 chordfs mirror sync /shared
 is "a file beside a name that cannot be mirrored" "$(cat "$b/shared/.snapshots/latest/later")" later
@@ -46,6 +50,10 @@ echo new >"$b/work/new"
 fails_saying 'is a mirror.*Nothing was changed' chordfs snapshot restore / night
 is "the files after a refused restore" "$(ls "$b/work")" new
 chordfs snapshot rm / night
+mv "$a/shared/home"/{.snapshots,renamed}
+chordfs snapshot rm /shared/other monday
+chordfs mirror sync /shared
+is "the files that were passed over" "$(cat "$b/shared/.snapshots/latest"/{home/renamed,other/.snapshots}/file | xargs)" "home other"
 chordfs mirror rm /shared
 step "a round passes over the name of a secondary's own snapshots, and a restore does not begin on a mirror"
 

@@ -88,7 +88,7 @@ class TreeSync {
     CO_TRY_VOID(co_await files_.sync_all());
     // What was read counts only if the snapshots are still there.
     for (auto* view : {&older_, &newer_, &copy_}) CO_TRY_VOID(co_await view->top());
-    Synced synced{.names = {}, .has_broken_names = has_broken_names_};
+    Synced synced{.names = {}, .has_broken_names = has_broken_names_, .has_skipped = has_skipped_};
     if (!wanted_) co_return synced;
     synced.names.emplace();
     for (auto& [path, names] : *wanted_) synced.names->emplace(path, std::move(names.hashes));
@@ -168,6 +168,7 @@ class TreeSync {
 
   awaitable<Result<void>> sync_name(const Inode& dir, const Pair& pair) {
     if (pair.name == kSnapshotsName && dir.copy.has_snapshots()) {
+      has_skipped_ = has_skipped_ || pair.right.ino() != 0;
       if (pair.right.ino() != 0)
         spdlog::warn("{} is not mirrored, because its directory has snapshots here. Rename it at the primary",
                      printable(pair.path));
@@ -180,9 +181,11 @@ class TreeSync {
     inode.is_detached = dir.is_detached || is_broken;
     if (inode.is_detached) co_return co_await replace(place, pair, std::move(inode));
     CO_TRY(const bool was_broken, co_await is_broken_in(older_, dir.older, pair.name, pair.left));
+    CO_TRY(const bool was_skipped, pair.name == kSnapshotsName ? co_await lacks_copy(dir, pair) : Result<bool>(false));
     // A full copy keeps the directories, with their snapshots.
-    const bool stays = !was_broken && (is_incremental_ ? pair.left.ino() == pair.right.ino()
-                                                       : is_directory(pair.left) && is_directory(pair.right));
+    const bool stays =
+        !was_broken && !was_skipped &&
+        (is_incremental_ ? pair.left.ino() == pair.right.ino() : is_directory(pair.left) && is_directory(pair.right));
     if (stays) inode.older = pair.left;
     if (stays && is_unchanged(inode)) {
       forget_name(pair.path);
@@ -210,6 +213,12 @@ class TreeSync {
       CO_TRY_VOID(co_await (inode.older.ino() != 0 ? move_here(inode, place) : make_here(inode, place)));
     if (inode.copy.type() != inode.newer.type()) co_return lost_copy();
     co_return co_await sync_inode(pair.path, inode);
+  }
+
+  awaitable<Result<bool>> lacks_copy(const Inode& dir, const Pair& pair) {
+    if (pair.left.ino() == 0) co_return false;
+    CO_TRY(const auto before, co_await entry_of(copy_, {dir.copy.ino(), pair.name}));
+    co_return before.ino() == 0;
   }
 
   static awaitable<Result<bool>> is_broken_in(TreeView& view, const wire::Attr& dir, const std::string& name,
@@ -279,6 +288,10 @@ class TreeSync {
     if (!is_incremental_) co_return Result<void>();
     CO_TRY(const auto names, co_await names_in(older_, inode.newer.ino()));
     if (names.empty()) co_return Result<void>();
+    // An earlier round may have skipped it.
+    if (const auto& path = names.front().path; ("/" + path + "/").contains(fmt::format("/{}/", kSnapshotsName)))
+      if (const auto copy = co_await copy_at(path); !copy)
+        co_return copy.code() == Errc::corrupt ? Result<void>() : copy.error();
     inode.old_path = names.front().path;
     CO_TRY(inode.older, co_await entry_of(older_, {names.front().dir, names.front().name}));
     co_return Result<void>();
@@ -471,7 +484,7 @@ class TreeSync {
                    std::bind_front(&TreeSync::set_aside, this)};
   Lru<std::string, Ino> copies_{kRememberedMax};
   Lru<Ino, bool> done_{kRememberedMax};
-  bool has_broken_names_ = false;
+  bool has_broken_names_ = false, has_skipped_ = false;
   Semaphore moving_{1};
   std::set<Ino> busy_;
   Signal not_busy_;

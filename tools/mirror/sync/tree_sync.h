@@ -32,6 +32,7 @@ using SyncedNames = std::optional<std::map<std::string, std::set<std::uint64_t>>
 struct Synced {
   SyncedNames names;
   bool has_broken_names = false;  ///< The source has some (../broken_names.h), and its index misses their changes.
+  bool has_skipped = false;       ///< Local snapshots were in the way of an entry. Only a walk meets it again.
 };
 awaitable<Result<Synced>> sync_tree(SyncTask task, Transfer& transfer);
 
