@@ -4,15 +4,19 @@
 
 namespace chordfs {
 
-IncomingLimits raised_limits() {
-  IncomingLimits limits;
+std::optional<std::uint64_t> raise_open_files_limit() {
   rlimit files{};
-  if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return limits;
+  if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return std::nullopt;
   const auto before = files.rlim_cur;
   files.rlim_cur = files.rlim_max;
   if (::setrlimit(RLIMIT_NOFILE, &files) != 0) files.rlim_cur = before;
-  if (files.rlim_cur != RLIM_INFINITY)
-    limits.connections = std::min<std::size_t>(limits.connections, std::max<std::size_t>(files.rlim_cur / 2, 1));
+  return files.rlim_cur != RLIM_INFINITY ? std::optional(files.rlim_cur) : std::nullopt;
+}
+
+IncomingLimits raised_limits() {
+  IncomingLimits limits;
+  if (const auto files = raise_open_files_limit())
+    limits.connections = std::min<std::size_t>(limits.connections, std::max<std::size_t>(*files / 2, 1));
   return limits;
 }
 

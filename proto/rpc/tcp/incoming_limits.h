@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 
 #include "proto/base/runtime.h"
 
@@ -35,6 +37,8 @@ struct IncomingLimits {
 /// The limits that suit this process, whose limit on open files is raised as far as it may be: connections get no more
 /// than half of the descriptors, the disk and our own calls need the others.
 IncomingLimits raised_limits();
+/// Raises the soft limit on open files to the hard one, and returns it if it is known and finite.
+std::optional<std::uint64_t> raise_open_files_limit();
 
 /// Whether a frame that has come in part gets on.
 class FrameProgress {

@@ -106,7 +106,7 @@ ask 1 Remove kept | contains 'append-only' || fail "a volume in an append-only d
 on_host 1 chattr -a "$volumes"
 is "the files after refused removals" "$(on_host 1 ls "$volumes/kept" | xargs)" "a b below c d"
 on_host 1 python3 -c 'import os, sys
-for name in [sys.argv[1]] + ["x" * 200] * 25: os.makedirs(name, exist_ok=True), os.chdir(name)' "$volumes/kept"
+for name in [sys.argv[1]] + ["x" * 200] * 150: os.makedirs(name, exist_ok=True), os.chdir(name)' "$volumes/kept"
 is "the removal" "$(ask 1 Remove kept)" '{}'
 step "a volume that cannot be removed whole keeps all its files"
 

@@ -33,10 +33,11 @@ podman_on() {
 }
 
 declare -A plugin_pid=()
+# Its soft limit on open files is below the depth of a test's tree.
 start_plugin() {  # start_plugin HOST ARGUMENT...
   new_log "mount-plugin$1"
   CHORDFS_TEST=$work CHORDFS_NOTES=$work/notes$1 nsenter --target "${host_pid[$1]}" "${host_namespaces[@]}" \
-    "$bin/chordfs" volume-plugin "${@:2}" >"$log" 2>&1 </dev/null &
+    prlimit --nofile=128: "$bin/chordfs" volume-plugin "${@:2}" >"$log" 2>&1 </dev/null &
   plugin_pid[$1]=$!
   wait_until "the plugin of host $1 serves" 60 serving_or_dead "$!" "$log"
   running "${plugin_pid[$1]}" || fail "the plugin of host $1 ended instead of serving"

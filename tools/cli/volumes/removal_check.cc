@@ -91,6 +91,7 @@ class RemovalCheck {
       return refuse(Errc::busy, "is a mount point: unmount it first");
     if (!S_ISDIR(status.stx_mode) && !S_ISREG(status.stx_mode)) return {};
     auto file = open_in(directory, name);
+    if (!file.valid() && errno == EMFILE) return failure();
     if (has_sticking_flag(file)) return refuse_flag();
     if (!S_ISDIR(status.stx_mode)) return {};
     TRY(auto names, list(directory, name));

@@ -20,6 +20,7 @@
 #pragma clang diagnostic pop
 
 #include "proto/base/process/state_directory.h"
+#include "proto/rpc/tcp/incoming_limits.h"
 #include "proto/wire/posix/names.h"
 #include "tools/cli/frame/subcommand.h"
 #include "tools/cli/output/text.h"
@@ -105,6 +106,8 @@ Result<UnixSockets::acceptor> listen_for_engines(boost::asio::io_context& io, co
 int run_plugin(const PluginAsked& asked, const Shared& shared) {
   if (!shared.via.empty() || shared.plain)
     return wrong_usage(shared, "--via and --plain do not apply: the mount at DIR determines the ring");
+  // The removal of a volume takes a descriptor for each level of its tree.
+  raise_open_files_limit();
   const auto known = known_volumes_of(asked);
   const VolumeStore store(std::filesystem::absolute(asked.directory), known);
   boost::asio::io_context io(1);
