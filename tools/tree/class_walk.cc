@@ -32,12 +32,12 @@ class HealthGate {
       : client_(client), paused_(std::move(paused)) {}
 
   /// A file gets its new class only if its blocks can follow, because its writers use that class at once. Call
-  /// release_file() after a success.
+  /// release_file() after a success. too_big: smaller files may still fit.
   awaitable<Result<void>> admit_file(ClassNumber number, std::uint64_t bytes) {
     CO_TRY_VOID(co_await admit_copy(number));
     note_moved(number, 0);
     auto& space = spaces_.at(number);
-    if (bytes > 0 && space.reserved + bytes + kBlockBytesMax > space.free) co_return Error{Errc::disk_full, {}};
+    if (bytes > 0 && space.reserved + bytes + kBlockBytesMax > space.free) co_return Error{Errc::too_big, {}};
     space.reserved += bytes;
     co_return Result<void>();
   }
@@ -239,6 +239,20 @@ class ClassWalk {
     co_return done ? done : note_left(joined(dir.path, entry.name), wanted, done.error());
   }
 
+  /// A block that leaves the same disks makes space for the next one.
+  awaitable<Result<std::uint64_t>> space_needed(const wire::Attr& file, ClassNumber wanted) {
+    BytesByClass bytes{};
+    bytes.at(class_of(file)) = file.allocated();
+    // An earlier move may have been interrupted.
+    if (file.allocated() > kBlockBytesMax) {
+      CO_TRY(bytes, co_await files_.bytes_by_class(file.ino()));
+    }
+    std::uint64_t needed = 0;
+    for (ClassNumber number = 0; number < kClassesMax; ++number)
+      if (number != wanted && !covers_disks(classes_, wanted, number)) needed += bytes.at(number);
+    co_return needed;
+  }
+
   awaitable<Result<void>> move_file(const wire::Attr& attr, ClassNumber wanted, std::uint64_t& moved) {
     if (request_.is_dry_run) {
       CO_TRY(const auto bytes, co_await files_.bytes_by_class(attr.ino()));
@@ -255,10 +269,7 @@ class ClassWalk {
     const AtEnd end([&] { release(reserved); });
     if (class_of(attr) != wanted) {
       if (attr.allocated() > 0 && !request_.ignores_health) {
-        // On disks that the classes share, each block that moves leaves space for the next.
-        const bool shares_disks =
-            covers_disks(classes_, wanted, class_of(attr)) || covers_disks(classes_, class_of(attr), wanted);
-        const auto needed = shares_disks ? 0 : attr.allocated();
+        CO_TRY(const auto needed, co_await space_needed(attr, wanted));
         CO_TRY_VOID(co_await gate_.admit_file(wanted, needed));
         reserved = needed;
       }
@@ -308,6 +319,8 @@ class ClassWalk {
     if (is_refused_) return error;
     if (error.code == Errc::disk_full) {
       why = "class " + class_name(classes_, wanted) + " is full";
+    } else if (error.code == Errc::too_big) {
+      why = "class " + class_name(classes_, wanted) + " has too little free space for it";
     } else if (error.code == Errc::read_only) {
       why = "it has a name in a mirror";
     } else if (error.code != Errc::would_block && error.code != Errc::not_permitted && error.code != Errc::corrupt &&

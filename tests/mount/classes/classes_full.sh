@@ -27,6 +27,17 @@ has_df() { [ "$(df --output=size -B1M "$m/db" | tail -n 1)" -le 256 ]; }
 wait_until "df shows the class" 60 has_df
 promised=$(df --output=avail -B1M "$m/db" | tail -n 1)
 
+step "absent disks are no shortage of space"
+for name in b c; do mount -t tmpfs none "$d/$name.disk-hdd"; done
+store archive/during &
+background+=($!)
+has_failed_disks_or_written() { has_failed_disks 2 || gone "${background[-1]}"; }
+wait_until "the disks count as failed" 120 has_failed_disks_or_written
+sleep 2
+for name in b c; do umount "$d/$name.disk-hdd"; done
+wait "${background[-1]}" || fail "the writer has not waited for the disks"
+wait_until "the disks are back" 120 has_failed_disks 0
+
 step "the class fills up beside a writer of another"
 mkdir "$m/archive/work"
 ln -s "$m/archive/work" "$work/mnt/slow"
@@ -80,9 +91,13 @@ cmp "$m/db/0" "$work/contents"
 
 step "a file that is larger than the free space does not begin to move"
 mkdir "$m/archive/huge"
+chordfs class set /archive/huge default
 head -c 270M /dev/zero | dd of="$m/archive/huge/file" bs=1M iflag=fullblock conv=fsync status=none
-fails_saying 'class fast is full' chordfs class set /archive/huge fast
-is "the blocks of the file" "$(classes_of_file /archive/huge/file)" slow
+mkdir "$m/archive/huge/later"
+store archive/huge/later/file
+fails_saying 'class fast has too little' chordfs class set /archive/huge fast
+is "the blocks of a smaller file" "$(classes_of_file /archive/huge/later/file)" fast
+is "the blocks of the file" "$(classes_of_file /archive/huge/file)" default
 rm -r "$m/archive/huge"
 
 step "a shortage on all other disks leaves the trash of the first ones alone"
