@@ -1,5 +1,7 @@
 #include "fuse/fs/core/ancestors.h"
 
+#include <algorithm>
+
 #include "proto/base/reached.h"
 #include "proto/wire/limits.h"
 
@@ -12,7 +14,8 @@ Ancestors::Known Ancestors::known_of(const wire::Attr& attr) {
           .is_read_only = attr.read_only(),
           .is_sealed = attr.type() == wire::FILE_DIRECTORY && attr.mode() == kSealedMode,
           .has_snapshots = attr.has_snapshots(),
-          .has_other_names = attr.type() != wire::FILE_DIRECTORY && attr.nlink() > 1};
+          .has_other_names = attr.type() != wire::FILE_DIRECTORY && attr.nlink() > 1,
+          .is_linked = true};
 }
 
 awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::* wanted, Walk walk) {
@@ -63,6 +66,11 @@ awaitable<Result<void>> Ancestors::check_removed_from(Ino dir) {
   const auto walked = co_await select(honours_seals_ ? dir : 0, &Known::is_sealed, Walk::through_removed);
   // The file does not depend on these directories, so their other errors do not count.
   co_return walked.code() == Errc::read_only ? walked.error() : Result<void>();
+}
+
+awaitable<Result<bool>> Ancestors::is_at_or_below(Ino dir, Ino ancestor) {
+  CO_TRY(const auto chain, co_await select(dir, &Known::is_linked));
+  co_return std::ranges::count(chain, ancestor) > 0;
 }
 
 awaitable<Result<bool>> Ancestors::has_snapshots(Ino ino) {

@@ -42,6 +42,7 @@ class Ancestors {
   awaitable<Result<void>> check_writable(Ino ino);
   /// Does the same for an open file. It asks nothing that would recall another mount's write delegation.
   awaitable<Result<void>> check_writable(const wire::Attr& file);
+  awaitable<Result<bool>> is_at_or_below(Ino dir, Ino ancestor);
   /// Returns true if a directory above the inode has snapshots, or a schedule for them.
   awaitable<Result<bool>> has_snapshots(Ino ino);
 
@@ -50,6 +51,7 @@ class Ancestors {
     Ino parent = 0;         ///< 0: the chain ends here.
     Ino former_parent = 0;  ///< Of a removed inode.
     bool has_quota = false, is_read_only = false, is_sealed = false, has_snapshots = false, has_other_names = false;
+    bool is_linked = false;
     Time asked{};
     std::uint64_t generation = 0;
   };

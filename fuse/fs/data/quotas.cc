@@ -188,14 +188,18 @@ awaitable<Result<Quotas::Charge>> Quotas::charge_move(Ino ino, Ino from, Ino to)
   if (attr.code() == Errc::bad_handle) co_return Charge();  // The call itself will say so.
   if (!attr) co_return attr.error();
   auto amount = wire::amount_of(used_bytes(*attr), 1);
+  WriteBehind::StuckFiles stuck;
   if (attr->type() == wire::FILE_DIRECTORY && attr->nlink() > 0) {
-    CO_TRY(const auto stuck, co_await writes_.send_unless_stuck());
+    CO_TRY(stuck, co_await send_all_below(ino));
     for (const auto& [file, bytes] : stuck) amount = amount + wire::amount_of(bytes, 0);
     CO_TRY_VOID(co_await settle_sums(core_.client));
     CO_TRY(const auto below, co_await read_sum(core_.client, ino));
     amount = amount + below.sum();
   }
-  co_return co_await charge(std::move(dirs), amount, 0);
+  CO_TRY(auto charged, co_await charge(dirs, amount, 0));
+  for (const auto dir : dirs)
+    for (const auto& [file, bytes] : stuck) account_of(dir)->written[file] += static_cast<std::int64_t>(bytes);
+  co_return std::move(charged);
 }
 
 // ---- Accounts ----
@@ -288,13 +292,22 @@ awaitable<Result<void>> Quotas::wait_for_room(std::shared_ptr<Account> account, 
   }
 }
 
-/// What is unsent from before the quota, or from an earlier process of this mount, was never charged.
-awaitable<Result<void>> Quotas::send_uncharged(Account& account) {
+awaitable<Result<WriteBehind::StuckFiles>> Quotas::send_all_below(Ino dir) {
   CO_TRY(const auto stuck, co_await writes_.send_unless_stuck());
+  WriteBehind::StuckFiles below;
   for (const auto& [ino, bytes] : stuck) {
     const auto file = core_.inodes.find(ino);
-    CO_TRY(const auto dirs, co_await core_.ancestors.with_quota(file ? file->attr.parent() : 0));
-    if (std::ranges::count(dirs, account.dir) == 0 || account.written.contains(ino)) continue;
+    CO_TRY(const bool is_below, co_await core_.ancestors.is_at_or_below(file ? file->attr.parent() : 0, dir));
+    if (is_below) below.emplace(ino, bytes);
+  }
+  co_return below;
+}
+
+/// What is unsent from before the quota, or from an earlier process of this mount, was never charged.
+awaitable<Result<void>> Quotas::send_uncharged(Account& account) {
+  CO_TRY(const auto stuck, co_await send_all_below(account.dir));
+  for (const auto& [ino, bytes] : stuck) {
+    if (account.written.contains(ino)) continue;
     const auto amount = wire::amount_of(bytes, 0);
     account.written[ino] = amount.bytes();
     account.unsettled = account.unsettled + amount;
@@ -321,8 +334,10 @@ awaitable<Result<void>> Quotas::settle(Account& account, bool whole_ring) {
   if (done) account.unsettled = account.unsettled - over;
   for (const auto& [ino, bytes] : written) {
     if (done && !stuck->contains(ino)) continue;
-    account.written[ino] += bytes;
-    if (done) account.unsettled.set_bytes(account.unsettled.bytes() + bytes);
+    // What the file has committed meanwhile is in the sum.
+    const auto dirty = done ? std::min(bytes, static_cast<std::int64_t>(stuck->at(ino))) : bytes;
+    account.written[ino] += dirty;
+    if (done) account.unsettled.set_bytes(account.unsettled.bytes() + dirty);
   }
   co_return done;
 }
@@ -369,7 +384,10 @@ awaitable<bool> Quotas::look_after(Account& account) {
   if (is_idle()) {
     REACHED("idle quota grant is returned");
     account.used_since_grant = false;
-    co_return !co_await ask(account, {}) || !is_idle();
+    if (!co_await ask(account, {})) co_return true;
+    // What is stuck in a storage class is still held, and must be returned later.
+    if (!account.written.empty()) account.used = core_.runtime().now();
+    co_return !is_idle();
   }
   const bool demanded = sum && *sum && seen == account.demands &&
                         ((*sum)->demands() != seen || (*sum)->inode().attr().quota() != account.limit);

@@ -98,6 +98,8 @@ class Quotas {
   awaitable<Result<void>> try_for_room(std::shared_ptr<Account> account, wire::Amount amount);
   /// The caller has the account's turn.
   awaitable<Result<wire::Grant>> ask(Account& account, Asking asking);
+  /// Commits dirty data, and returns the files below the directory whose storage class does not take theirs.
+  awaitable<Result<WriteBehind::StuckFiles>> send_all_below(Ino dir);
   awaitable<Result<void>> send_uncharged(Account& account);
   awaitable<Result<void>> settle(Account& account, bool whole_ring);
   awaitable<void> watch(std::shared_ptr<Account> account);

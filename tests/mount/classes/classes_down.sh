@@ -18,7 +18,8 @@ head -c 1M /dev/urandom >"$work/contents"
 count=80
 for name in $(seq -f scratch/%g $count) safe/buffered safe/direct; do cp "$work/contents" "$(at writer)/$name"; done
 mkdir "$(at writer)"/{,safe/}limited
-for name in limited safe/limited; do chordfs quota set /$name --size 4M; done
+chordfs quota set /limited --size 4M
+chordfs quota set /safe/limited --size 1500K
 mkdir "$(at writer)/limited/scratch"
 chordfs class set /limited/scratch scratch
 sync "$(at writer)"
@@ -57,6 +58,8 @@ for name in safe/copied safe/limited/file limited/{1,2}; do
   timeout -s KILL 120 cp "$m/safe/buffered" "$m/$name" || fail "the copy $name waits for another class"
 done
 fails_saying 'quota' timeout -s KILL 120 dd if=/dev/zero of="$m/limited/beyond" bs=1M count=2 status=none
+mkdir "$m/safe/empty"
+timeout -s KILL 120 mv "$m/safe/empty" "$m/safe/limited"
 step "files of another class are copied, also below the quota of a writer that waits"
 
 launch_node c
