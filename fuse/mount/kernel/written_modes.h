@@ -17,8 +17,8 @@ class WrittenModes {
  public:
   /// The file is opened for writing.
   void opened(const wire::Attr& attr) { known_.try_emplace(attr.ino(), permissions_of(attr)); }
-  /// The kernel gets these attributes in a reply that it never ignores.
-  void replied(const wire::Attr& attr) {
+  /// A call of this kernel has changed the attributes, so it knows that.
+  void changed_here(const wire::Attr& attr) {
     if (const auto known = known_.find(attr.ino()); known != known_.end()) known->second = permissions_of(attr);
   }
   /// No handle writes the file any more.

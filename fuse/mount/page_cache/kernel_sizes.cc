@@ -107,22 +107,57 @@ awaitable<Result<void>> KernelSizes::lower_for_reply(const wire::Attr& attr, pid
   const auto ino = attr.ino();
   if (is_own_thread(thread)) co_return Result<void>();
   const auto call = names_handle ? system_call_of(thread) : std::nullopt;
-  const bool is_seek = call && call->is_lseek();
-  if (is_seek) co_await lower_for_seek(ino, thread);
-  if (is_seek || !files_.is_writable(ino)) co_return Result<void>();
-  if (co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax})) co_return Result<void>();
-  // This may be an lseek(2), which would explain a probe that is still waiting.
-  if (names_handle && !call) co_return lowering_.contains(ino) ? Result<void>() : refuse_lock_holder(ino);
+  // An unseen caller with a handle may be seeking too. Where nobody writes, a fetch needs no lock in any case.
+  const bool may_seek = names_handle && (!call || call->is_lseek());
+  if (!files_.is_writable(ino) || (call && may_seek)) {
+    if (may_seek) co_await lower_for_seek(ino, thread);
+    co_return Result<void>();
+  }
+  // Other hosts may truncate the file again during a lowering.
+  for (int attempt = 0; attempt < kFetchAttempts; ++attempt) {
+    if (co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax})) co_return Result<void>();
+    if (!may_seek || lowering_.contains(ino) || !reached_.contains(ino)) break;
+  }
+  if (may_seek && !lowering_.contains(ino)) co_return refuse_lock_holder(ino);
+  // A seek would explain a probe that is still waiting for the lock.
+  if (may_seek) {
+    co_await lower_for_seek(ino, thread);
+    co_return Result<void>();
+  }
   // A short read can still lower the size, and zeroes no write.
   if (has_same_permissions(attr)) invalidator_.forget_attributes(ino);
   co_return Result<void>();
 }
 
-/// lseek(2) returns the kernel's size, also if that has ignored the reply. It holds the inode's lock meanwhile.
+/// lseek(2) returns the kernel's size, also if that has ignored the reply. It holds the inode's lock meanwhile, for
+/// which another caller's probe may be waiting.
 awaitable<void> KernelSizes::lower_for_seek(Ino ino, pid_t thread) {
-  const AtEnd end([this, entry = seeks_.insert(ino)] { seeks_.erase(entry); });
-  std::ignore = co_await wait_until_lowered(ino, thread, {kBlockedReplyMax, kReplyWaitMax});
-  while (is_truncating(ino) && lowering_.at(ino).is_unlocked) co_await lowered_.wait();
+  for (int attempt = 0; attempt < kFetchAttempts && may_be_too_large(ino); ++attempt) {
+    co_await invalidator_.wait_for_raise(ino);
+    const auto file = files_.open_state(ino).value_or(FileSystem::OpenState());
+    const auto size = co_await fetch_for_lock_holder(ino, thread, file.size);
+    if (!size || note_measured(ino, size, file.generation)) co_return;
+  }
+}
+
+awaitable<void> KernelSizes::refresh(Ino ino, pid_t thread) {
+  std::ignore = co_await fetch_for_lock_holder(ino, thread, std::nullopt);
+}
+
+awaitable<std::optional<std::uint64_t>> KernelSizes::fetch_for_lock_holder(Ino ino, pid_t thread,
+                                                                           std::optional<std::uint64_t> size_max) {
+  const auto attr = co_await files_.get_attributes(ino);
+  if (!attr || !is_running_) co_return std::nullopt;
+  // The lookup of an alias would move a directory's dentry.
+  const auto alias = attr->type() == wire::FILE_DIRECTORY ? std::string() : aliases_.add(ino);
+  const AtEnd end([&] { aliases_.take(alias); });
+  const auto handle = may_open_by_handle_ ? std::optional(FileHandle{ino, generation_of(*attr)}) : std::nullopt;
+  const auto probe =
+      std::make_shared<SizeProbe>(SizeProbe::Target{{device_, files_.st_ino_of(ino)}, thread, handle, alias, size_max});
+  const OneShot<Nothing> ended;
+  tasks_.spawn("fetch attributes for the kernel", run(probe, ended));
+  // The way to the file may lead through a directory whose holder waits for the caller's lock.
+  co_return co_await ended.wait_for(runtime_, kReplyWaitMax) ? probe->size() : std::nullopt;
 }
 
 awaitable<void> KernelSizes::lower_for_entry(const wire::Attr& attr, pid_t thread) {
@@ -188,21 +223,25 @@ awaitable<void> KernelSizes::lower(Ino ino, pid_t thread) {
     co_await invalidator_.wait_for_raise(ino);
     const auto file = files_.open_state(ino).value_or(FileSystem::OpenState());
     // A recall has usually expired the attributes, without which the locked fetch does nothing.
-    const bool takes_lock = file.is_writable && !seeks_.contains(ino);
-    if (attempt > 0 && takes_lock) invalidator_.forget_attributes(ino);
-    if (std::exchange(lowering_.at(ino).is_unlocked, !takes_lock)) lowered_.notify_all();
+    if (attempt > 0 && file.is_writable) invalidator_.forget_attributes(ino);
+    if (std::exchange(lowering_.at(ino).is_unlocked, !file.is_writable)) lowered_.notify_all();
     const auto alias = aliases_.add(ino);
-    SizeProbe probe({{device_, files_.st_ino_of(ino)}, thread, handle, alias, file.size, takes_lock});
+    const auto probe = std::make_shared<SizeProbe>(
+        SizeProbe::Target{{device_, files_.st_ino_of(ino)}, thread, handle, alias, file.size, file.is_writable});
     const OneShot<Nothing> ended;
     tasks_.spawn("probe the kernel's size of a file", run(probe, ended));
-    co_await follow(ino, probe, ended);
+    co_await follow(ino, *probe, ended);
     aliases_.take(alias);
-    if (!probe.size() || is_truncating(ino) || note_measured(ino, probe.size(), file.generation)) co_return;
+    if (probe->size())
+      reached_.put(ino, true);
+    else
+      reached_.erase(ino);
+    if (!probe->size() || is_truncating(ino) || note_measured(ino, probe->size(), file.generation)) co_return;
   }
 }
 
-awaitable<void> KernelSizes::run(SizeProbe& probe, OneShot<Nothing> ended) {
-  co_await apart(runtime_, [&] { probe.run(); });
+awaitable<void> KernelSizes::run(std::shared_ptr<SizeProbe> probe, OneShot<Nothing> ended) {
+  co_await apart(runtime_, [&] { probe->run(); });
   ended.set({});
 }
 

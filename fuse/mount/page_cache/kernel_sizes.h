@@ -17,6 +17,7 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -57,6 +58,8 @@ class KernelSizes {
   awaitable<Result<void>> lower_for_reply(const wire::Attr& attr, pid_t thread, bool names_handle);
   /// Does the same before a reply that names the file. link(2) needs none, because it holds the inode's lock.
   awaitable<void> lower_for_entry(const wire::Attr& attr, pid_t thread);
+  /// Has the kernel fetch all attributes, while the thread's call holds the inode's lock.
+  awaitable<void> refresh(Ino ino, pid_t thread);
   /// Call this after lower_for_read() has failed. It fails if the kernel could show a lock holder the padding.
   Result<void> check_short_read(Ino ino);
   /// After it has lowered the size for a read, the kernel truncates its page cache, and would also zero the bytes of a
@@ -100,9 +103,12 @@ class KernelSizes {
   bool has_same_permissions(const wire::Attr& attr);
   bool is_truncating(Ino ino) const { return lowering_.contains(ino) && lowering_.at(ino).is_truncating; }
   awaitable<void> lower_for_seek(Ino ino, pid_t thread);
+  /// Returns the kernel's size after the fetch, which is left out for a size up to `size_max`.
+  awaitable<std::optional<std::uint64_t>> fetch_for_lock_holder(Ino ino, pid_t thread,
+                                                                std::optional<std::uint64_t> size_max);
   awaitable<bool> wait_until_lowered(Ino ino, pid_t thread, Patience patience);
   awaitable<void> lower(Ino ino, pid_t thread);
-  awaitable<void> run(SizeProbe& probe, OneShot<Nothing> ended);
+  awaitable<void> run(std::shared_ptr<SizeProbe> probe, OneShot<Nothing> ended);
   awaitable<void> follow(Ino ino, const SizeProbe& probe, OneShot<Nothing> ended);
   /// Returns true if the kernel's size is small enough. `generation` is the file's before the measurement.
   bool note_measured(Ino ino, std::optional<std::uint64_t> size, std::uint64_t generation);
@@ -118,9 +124,10 @@ class KernelSizes {
   InodeAliases aliases_{runtime_};
   Semaphore probes_{kProbesMax};
   Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.
+  Lru<Ino, bool> reached_{kFilesMax};                  ///< The last probe has found a way to these files.
   Lru<Ino, Summary> replied_{kFilesMax};
   std::map<Ino, Lowering> lowering_;
-  std::multiset<Ino> writes_, seeks_;
+  std::multiset<Ino> writes_;
   Signal lowered_;
   TaskGroup tasks_{runtime_};
 };

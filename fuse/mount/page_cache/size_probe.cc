@@ -14,12 +14,12 @@ void SizeProbe::run() {
   const auto mounts = takes_lock ? MountPoints::writable : MountPoints::any;
   if (fetch(KernelFile::by_thread(caller, file))) return;
   if (handle && fetch(KernelFile::by_handle(*handle, file, mounts))) return;
-  if (!fetch(KernelFile::by_alias(alias, file, mounts))) size_.reset();
+  if (alias.empty() || !fetch(KernelFile::by_alias(alias, file, mounts))) size_.reset();
 }
 
 bool SizeProbe::fetch(const KernelFile::Ptr& opened) {
   size_ = opened ? opened->cached_size() : std::nullopt;
-  if (!size_ || *size_ <= target_.size) return size_.has_value();
+  if (!size_ || size_ <= target_.size) return size_.has_value();
   descriptor_ = opened->descriptor();
   const bool has_fetched = target_.takes_lock ? opened->fetch_attributes_locked() : opened->fetch_attributes();
   descriptor_ = -1;

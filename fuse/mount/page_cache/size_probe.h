@@ -22,8 +22,8 @@ class SizeProbe {
     pid_t caller = 0;
     std::optional<FileHandle> handle;
     std::string alias;
-    std::uint64_t size = 0;   ///< A size up to this needs no fetch.
-    bool takes_lock = false;  ///< The fetch must hold the inode's lock.
+    std::optional<std::uint64_t> size;  ///< A size up to this needs no fetch.
+    bool takes_lock = false;            ///< The fetch must hold the inode's lock.
   };
   explicit SizeProbe(Target target) : target_(std::move(target)) {}
 

@@ -150,7 +150,7 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
   if (attr && set.size) inodes_.set_size_max(ino, attr->size());
   if (attr && !set.size) inodes_.note_size(ino, attr->size());
   if (attr) inodes_.note_owner(ino, stat_of(*attr).st_uid);
-  if (attr) written_modes_.replied(*attr);
+  if (attr) written_modes_.changed_here(*attr);
   request.attributes(attr);
 }
 
@@ -512,6 +512,7 @@ awaitable<void> Operations::release_directory(Request request, Handle handle) {
 }
 
 awaitable<void> Operations::get_xattr(Request request, Ino ino, std::string name, std::size_t room) {
+  serves_overlay_ = serves_overlay_ || name.starts_with("trusted.overlay.") || name.starts_with("user.overlay.");
   if (name.starts_with(kUserXattrs))
     if (!co_await check_access(request, ino, R_OK)) co_return;
   auto value = co_await files_.get_xattr(ino, name);
@@ -555,6 +556,8 @@ awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name
   if (name == kCapability) value = owners().capability_outside(std::move(value));
   auto done = co_await files_.set_xattr(ino, std::move(name), std::move(value), how, request.number());
   if (done && access) done = co_await clear_foreign_set_gid(request, ino);
+  // The reply has no attributes. Overlayfs copies the kernel's mode after it, and checks that copy from then on.
+  if (done && access && serves_overlay_) co_await sizes_.refresh(ino, request.process());
   request.finish(done);
 }
 

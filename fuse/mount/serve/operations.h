@@ -153,8 +153,8 @@ class Operations {
   /// A set-group-ID bit that this caller may not leave on: it lacks CAP_FSETID, and is not of that group.
   static bool foreign_set_gid(const Request& request, const wire::Attr& attr);
   awaitable<Result<wire::Attr>> set_mode(Ino ino, std::uint32_t mode);
-  /// The mode that an access control list gives, like chmod(2), takes set-group-ID from who is not of that group. The
-  /// kernel would say so in the request, but libfuse 3.14 does not hear it.
+  /// Call this after an access ACL was set. The mode that it gives, like chmod(2), takes set-group-ID from who is not
+  /// of that group. The kernel would say so in the request, but libfuse 3.14 does not hear it.
   awaitable<Result<void>> clear_foreign_set_gid(const Request& request, Ino ino);
   /// Opens the file that another mount has created since the kernel looked. Returns nothing if only the kernel can.
   awaitable<Result<std::optional<Opened>>> open_existing(const Request& request, Ino dir, std::string name, int flags);
@@ -188,6 +188,7 @@ class Operations {
   KernelInodes& inodes_;
   MovedNames& moved_names_;
   const bool is_all_direct_;
+  bool serves_overlay_ = false;  ///< Overlayfs has asked for one of its extended attributes.
   PageTwins twins_;
   /// The thread's next request for the attributes of this directory gets the error of its lookup.
   struct FailedLookup {

@@ -10,8 +10,7 @@ namespace chordfs::mount {
 
 /// Behind an ID-mapped mount or the kernel's NFS server, /proc does not show with which IDs the caller acts.
 static bool has_hidden_ids(const Request& request, const Rights& rights) {
-  return request.sent_uid() == kNoId &&
-         (!rights.is_known || (!rights.shares_user_namespace && has_idmapped_ring(mounts_seen_by(request.process()))));
+  return request.sent_uid() == kNoId && (!rights.is_known || has_idmapped_ring(mounts_seen_by(request.process())));
 }
 
 /// Reading /proc for each call would take as long as an unlink under a delegation.
@@ -75,7 +74,7 @@ awaitable<Result<bool>> Operations::is_permitted(const Request& request, Ino ino
   if (!owners().is_disguised(attr)) {
     if (!written_modes_.may_be_outdated(attr)) co_return true;
     const auto rights = request.rights();
-    if (has_hidden_ids(request, rights) || is_capable(rights, CAP_DAC_OVERRIDE, &attr) ||
+    if (!request.knows_groups() || has_hidden_ids(request, rights) || is_capable(rights, CAP_DAC_OVERRIDE, &attr) ||
         (wanted == R_OK && is_capable(rights, CAP_DAC_READ_SEARCH, &attr)))
       co_return true;
   }
@@ -126,13 +125,17 @@ awaitable<Result<void>> Operations::check_sticky(const Request& request, fs::Ent
 bool Operations::foreign_set_gid(const Request& request, const wire::Attr& attr) {
   if (!(attr.mode() & S_ISGID) || request.in_group(attr.gid())) return false;
   const auto rights = request.rights();
-  return !has_hidden_ids(request, rights) && !is_capable(rights, CAP_FSETID, &attr);
+  // ID-mapped mounts are made for other user namespaces, as a rule. Where IDs are hidden, the kernel decides alone.
+  if ((!rights.is_known || !rights.shares_user_namespace) && has_hidden_ids(request, rights)) return false;
+  return !is_capable(rights, CAP_FSETID, &attr);
 }
 
 awaitable<Result<wire::Attr>> Operations::set_mode(Ino ino, std::uint32_t mode) {
   SetAttributes set;
   set.mode = mode;
-  co_return co_await files_.set_attributes(ino, set);
+  auto attr = co_await files_.set_attributes(ino, set);
+  if (attr) written_modes_.changed_here(*attr);
+  co_return attr;
 }
 
 awaitable<Result<void>> Operations::take_privileges(const Request& request, Ino ino) {
@@ -160,6 +163,7 @@ awaitable<Result<void>> Operations::clear_set_id(const Request& request, Ino ino
 
 awaitable<Result<void>> Operations::clear_foreign_set_gid(const Request& request, Ino ino) {
   CO_TRY(auto attr, co_await files_.get_attributes(ino));
+  written_modes_.changed_here(attr);
   if (!foreign_set_gid(request, attr)) co_return Result<void>();
   CO_TRY_VOID(co_await set_mode(ino, attr.mode() & ~static_cast<std::uint32_t>(S_ISGID)));
   co_return Result<void>();

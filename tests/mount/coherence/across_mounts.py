@@ -139,6 +139,11 @@ def overwrite(path, stop):
         os.pwrite(file, b"x", 0)
 
 
+def watch(path, stop):
+    while not stop.wait(0.001):
+        os.stat(path)
+
+
 @contextlib.contextmanager
 def in_background(work, path):
     stop = multiprocessing.Event()
@@ -178,7 +183,7 @@ def the_end_of_a_file_that_is_written_follows_a_truncation():
     pathlib.Path(f"{ONE}/shrinking").touch()
     for flags in (os.O_RDONLY, os.O_RDWR):
         file = os.open(f"{ONE}/shrinking", flags)
-        with in_background(overwrite, f"{OTHER}/shrinking"):
+        with in_background(overwrite, f"{OTHER}/shrinking"), in_background(watch, f"{ONE}/shrinking"):
             for turn in range(12):
                 for size in (100_000, 10):
                     os.truncate(f"{OTHER}/shrinking", size)

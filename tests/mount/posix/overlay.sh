@@ -11,6 +11,8 @@ mount_ring m a
 lower=$work/lower
 mkdir -p "$lower/dir/sub" "$lower/kept" "$work/native"
 for file in file gone dir/f dir/sub/x kept/k; do echo "$file" >"$lower/$file"; done
+install -o 1234 /dev/null "$lower/listed"
+setfacl -m u:77:rw "$lower/listed"
 
 overlay() {  # overlay LAYERS MERGED
   mkdir -p "$1/upper" "$1/work" "$2"
@@ -29,6 +31,10 @@ use() (
   ln dir/g hard
   chmod 600 kept/k
   setfattr -n user.name -v value kept/k
+  setpriv --reuid 1234 --regid 1234 --clear-groups sh -c 'echo more >>listed'
+  echo secret >closed
+  setfacl -m g::---,o::--- closed
+  if setpriv --reuid 1234 --regid 1234 --clear-groups cat closed 2>/dev/null; then fail "setfacl has not closed a file"; fi
   if full_size; then cp -r /usr/include/linux headers; else mkdir headers && cp -r /usr/include/linux/{can,usb} headers; fi
   rm -r headers/can
   find . -exec touch -hd '2020-01-01 UTC' {} +
