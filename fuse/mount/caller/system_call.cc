@@ -4,6 +4,7 @@
 #include <sched.h>
 #include <sys/syscall.h>
 
+#include <cstdio>
 #include <fstream>
 #include <sstream>
 #include <string>
@@ -17,6 +18,10 @@ bool SystemCall::is_rename() const {
   if (number == SYS_rename) return true;
 #endif
   return number == SYS_renameat || number == SYS_renameat2;
+}
+
+bool SystemCall::is_exchange() const {
+  return number == SYS_renameat2 && (arguments[4] & RENAME_EXCHANGE) != 0;
 }
 
 bool SystemCall::is_ftruncate() const {

@@ -12,9 +12,10 @@ namespace chordfs::mount {
 
 struct SystemCall {
   std::int64_t number = -1;
-  std::array<std::uint64_t, 3> arguments{};  ///< These are the first ones.
+  std::array<std::uint64_t, 5> arguments{};  ///< These are the first ones.
 
   bool is_rename() const;
+  bool is_exchange() const;
   bool is_ftruncate() const;
   bool is_write() const;
   bool is_lseek() const;

@@ -63,7 +63,9 @@ MovedNames::Answer MovedNames::guard_rename(Ino ino, pid_t thread, Time old_name
     return Answer::stale;
   }
   // In the retry no lookup comes from the cache, so the one before that of the target has found the source.
-  return call && retry->found_last == ino ? Answer::absent : Answer::entry;
+  if (!call || retry->found_last != ino) return Answer::entry;
+  // An exchange with an absent target would end in ENOENT, although both names exist.
+  return call->is_exchange() ? Answer::stale : Answer::absent;
 }
 
 awaitable<MovedNames::Answer> MovedNames::check(wire::Attr attr, Name place, pid_t thread) {
