@@ -130,6 +130,7 @@ SentCommit complete(wire::Commit& commit, InodeState& inode, Pieces pieces, bool
   // `behind`: the arc refuses these bytes if others have written since. Appended bytes go behind those of others and
   // need no such check.
   commit.set_behind(writing.unsent().owes() && !sent.appended);
+  if (wrote) commit.set_unchanged_since(writing.refused_at());
   if (sent.appended) inode.appending.place(commit, sent.pieces.front().offset, inode.attr);
   if (inode.writer.former() != 0) {
     // The expired session may have appended these bytes already. The arc takes them only if it can tell.

@@ -87,7 +87,9 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
 
 /// The kernel never sends a page again. So it stays dirty here, and the next flush reports it if it cannot be stored.
 awaitable<Result<void>> WriteBehind::end_mapped_write(std::shared_ptr<InodeState> inode) {
-  const auto committed = co_await keep_or_commit(std::move(inode), Source::mapping);
+  const auto version = inode->attr.version();
+  const auto committed = co_await keep_or_commit(inode, Source::mapping);
+  if (committed.code() == Errc::disk_full) inode->writing.note_refusal(version);
   REACHED_IF(!committed, "mapped pages stay dirty after a failed commit");
   co_return Result<void>();
 }
@@ -110,8 +112,18 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   const auto first = inode->writing.last_change() + 1;
   CO_TRY(const auto end, take_append(*file, expected, bytes, rest, call));
   if (rest == kRestUnknown) inode->writing.acknowledged();
-  if (rest > 0) co_return Result<void>();
-  co_return co_await end_write(inode, {first, end, bytes.size(), source}, call);
+  // If a later part of a synchronous call finds no space, this one counts as a short write, and must be durable.
+  const bool is_synchronous = source == Source::synchronous_call;
+  if (rest > 0) {
+    if (!is_synchronous || fits_commit(inode->writing.unsent().bytes())) co_return Result<void>();
+    const auto pieces = inode->writing.unsent().sealed(inode->writing.seal_all());
+    if (co_await stored(inode, uploads_of(pieces), core_.runtime().now())) co_return Result<void>();
+    inode->appending.part_came();
+  }
+  const auto done = co_await end_write(inode, {first, end, bytes.size(), source}, call);
+  if (is_synchronous && done.code() == Errc::disk_full && !inode->writing.unsent().empty())
+    std::ignore = co_await commit(inode);
+  co_return done;
 }
 
 Result<std::uint64_t> WriteBehind::take_append(const OpenFile& file, std::uint64_t expected, const Bytes& bytes,

@@ -49,8 +49,9 @@ awaitable<Result<void>> HolderMappings::write_back(Ino locked) {
       co_await core_.drop_pages(ino);
       co_await core_.mapped.wait_for(ino);
       if (file->writing.unsent().empty()) continue;
-      // Any other failure is final, and is reported to those who have that file open.
-      if (auto committed = co_await writes_.commit(file); committed.code() == Errc::unavailable) co_return committed;
+      // A final failure leaves nothing dirty, and is reported to those who have that file open.
+      if (auto committed = co_await writes_.commit(file); !committed && !file->writing.unsent().empty())
+        co_return committed;
     }
   }
   // Until now another unlock has had to find these processes too.

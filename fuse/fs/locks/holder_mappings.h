@@ -36,7 +36,7 @@ class HolderMappings {
   enum class Holder : std::uint8_t { waiting, may_exit };
   awaitable<Writable> mappings_of_last(const InodeState& inode, Holder holder);
   /// Writes back and commits the other files that the noted processes have mapped, and then forgets these processes.
-  /// It fails if a commit has timed out, which might land under the next holder's lock.
+  /// It fails if dirty data is left, which would land under the next holder's lock.
   awaitable<Result<void>> write_back(Ino locked);
 
  private:

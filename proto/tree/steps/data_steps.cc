@@ -342,6 +342,9 @@ Outcome StepRunner::commit(const wire::Commit& step) {
   if (is_overtaken && !(has_attributes && keeps_contents_))
     return refusal(Errc::overtaken, "another mount has written the file in the meantime");
   const auto sender = step.former() != 0 ? step.former() : writer_.value_or(0);
+  if (step.unchanged_since() != 0 && !is_replay_ && supports(state_.level(), feature::kChangeCounters) &&
+      changed_by_others(inode, sender, step.unchanged_since())[field::kContents])
+    return refusal(Errc::overtaken, "another mount has written the file since its pages found no space");
   const auto newer = has_attributes ? changed_by_others(inode, sender, step.cached_at()) : Fields();
   if (is_overtaken || newer.any()) {
     auto rest = step;

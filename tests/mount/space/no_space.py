@@ -29,12 +29,28 @@ log = os.open(f"{here}/log", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_DSYNC
 table = os.open(f"{here}/table", os.O_RDWR | os.O_CREAT)
 os.ftruncate(table, len(RECORD))
 fcntl.flock(table, fcntl.LOCK_EX)
+unmapped, guarded, guard = (os.open(f"{here}/{name}", os.O_RDWR | os.O_CREAT) for name in ("unmapped", "guarded", "guard"))
+for file in (unmapped, guarded):
+    os.ftruncate(file, len(RECORD))
+os.fsync(unmapped)
 fill_ring()
+
+with mmap.mmap(unmapped, len(RECORD)) as pages:
+    pages[:] = RECORD
+with open(f"{there}/unmapped", "r+b", buffering=0) as file:
+    file.write(b"later")
+    os.fsync(file.fileno())
+
+fcntl.flock(guard, fcntl.LOCK_EX)
+guarded_pages = mmap.mmap(guarded, len(RECORD))
+guarded_pages[:] = RECORD
+assert error_of(fcntl.flock, guard, fcntl.LOCK_UN) == errno.ENOSPC
 
 # Small records get the write delegation, under which the large one would stay dirty.
 for _ in range(3):
     os.write(log, b"s")
 assert error_of(os.write, log, RECORD) == errno.ENOSPC
+assert error_of(os.write, log, RECORD * 10) == errno.ENOSPC, "this call reaches the mount in parts"
 
 with mmap.mmap(table, len(RECORD)) as pages:
     pages[:] = RECORD
@@ -50,6 +66,10 @@ with mmap.mmap(table, len(RECORD)) as pages:
     fcntl.flock(table, fcntl.LOCK_UN)
 fcntl.flock(other, fcntl.LOCK_EX)
 assert contents("table") == RECORD
+while error_of(os.fsync, unmapped) == errno.ENOSPC:
+    time.sleep(0.2)
+error_of(os.close, unmapped)
+assert contents("unmapped").startswith(b"later")
 
 os.write(log, RECORD)
 assert contents("log") == b"sss" + RECORD

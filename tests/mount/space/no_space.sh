@@ -9,5 +9,6 @@ start_ring a
 chordfs keep-deleted 0 --via "$(peer a)" >/dev/null
 mount_ring m a
 mount_ring n a
+may_lose m /unmapped 'inode *'
 python3 "$here/space/no_space.py" "$(at m)" "$(at n)"
 finish

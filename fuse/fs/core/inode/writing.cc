@@ -11,6 +11,7 @@ void Writing::begin_change(Time now) {
   ++last_change_;
   if (!unsent_.empty()) return;
   since_ = now;
+  refused_at_ = 0;
   first_unsent_ = last_change_;
 }
 

@@ -51,6 +51,10 @@ class Writing {
   void note_contention(bool is_contended) { unsent_.note_contention(is_contended); }
   std::uint64_t seal_all() { return unsent_.seal_all(); }
   void upload_again(const std::function<bool(const Upload&)>& is_chosen) { unsent_.upload_again(is_chosen); }
+  /// Mapped pages have found no space. Other mounts do not wait for them, so their later writes must prevail.
+  void note_refusal(std::uint64_t version) { refused_at_ = refused_at_ != 0 ? refused_at_ : version; }
+  /// Returns that version of the file, or 0.
+  std::uint64_t refused_at() const { return refused_at_; }
   void acknowledged() { unsent_.acknowledged(); }
   void truncate(std::uint64_t size) { unsent_.truncate(size); }
   void clear();
@@ -73,7 +77,7 @@ class Writing {
   void begin_change(Time now);
 
   Unsent unsent_;
-  std::uint64_t last_change_ = 0, first_unsent_ = 0;
+  std::uint64_t last_change_ = 0, first_unsent_ = 0, refused_at_ = 0;
   std::uint64_t flushing_ = 0, flushed_ = 0, dropped_ = 0;  ///< The last change that each has covered.
   std::shared_ptr<Upload::Blocks> unnamed_ = std::make_shared<Upload::Blocks>();
   Time since_{};
