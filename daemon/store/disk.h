@@ -89,7 +89,7 @@ class Disk : public Volume {
                                           std::move_only_function<void(const RecordView&)> look) = 0;
   /// Returns the first corruption that any operation or a compaction has met in the database. It does not go away.
   virtual std::optional<Error> damage() const = 0;
-  /// Fails with io_error if the database was removed or unmounted. Commits go on into its open files then.
+  /// Fails with io_error if the data was removed or unmounted. Commits go on into open files then.
   virtual awaitable<Result<void>> check_in_place() { co_return Result<void>(); }
 
   // ---- Further disks. ----

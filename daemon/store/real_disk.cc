@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <charconv>
 #include <cstdlib>
@@ -175,13 +176,13 @@ awaitable<Result<void>> RealDisk::read_at(std::shared_ptr<const RecordView> view
 
 awaitable<Result<void>> RealDisk::check_in_place() {
   return submit<void>(readers_, "", [this]() -> Result<void> {
-    // RocksDB replaces this file by a rename, so it is never missing.
-    const auto current = directory_ / "records" / "CURRENT";
-    struct stat status{};
-    const bool is_missing = ::stat(current.c_str(), &status) != 0 && errno == ENOENT;
+    // RocksDB replaces CURRENT by a rename, so it is never missing.
+    const bool is_missing = std::ranges::any_of(std::array{"records/CURRENT", "blocks/00"}, [this](const char* name) {
+      struct stat status{};
+      return ::stat((directory_ / name).c_str(), &status) != 0 && errno == ENOENT;
+    });
     if (const auto device = filesystem(); !is_missing && (device == 0 || device == device_)) return {};
-    return {Errc::io_error,
-            fmt::format("the metadata database in {} was removed or unmounted while the node ran", path())};
+    return {Errc::io_error, fmt::format("the data in {} was removed or unmounted while the node ran", path())};
   });
 }
 

@@ -66,6 +66,7 @@ class BlockDisk final : public Volume {
   struct Contents {
     Tally sound, damaged, quarantined;
     std::array<std::uint64_t, kClassesMax> bytes_of_class{};  ///< Sound and damaged.
+    std::uint64_t incoming = 0;  ///< So many blocks are being written, and have no entry yet.
   };
   Contents& contents() { return contents_; }
   const Contents& contents() const { return contents_; }

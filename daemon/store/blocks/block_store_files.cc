@@ -124,7 +124,10 @@ awaitable<Result<void>> BlockStore::write(BlockName name, Bytes contents, BlockH
     REACHED("put finds its block stored");
     co_return Result<void>();
   }
-  Result<void> written = Error{Errc::disk_full, "no disk of this node can store more blocks"};
+  // An absent disk is no shortage of space, for which the trash would be purged.
+  Result<void> written = disks_.has_disk_for(disks_.tag_of(name.table))
+                             ? Error{Errc::disk_full, "no disk of this node can store more blocks"}
+                             : Error{Errc::io_error, "this node has no working disk for the block's class"};
   for (auto* disk : targets(name, contents.size(), priority)) {
     written = co_await write_to(*disk, name, contents, header, priority);
     if (written.code() != Errc::disk_full && !(written.code() == Errc::io_error && disk->failure())) break;
@@ -136,6 +139,8 @@ awaitable<Result<void>> BlockStore::write_to(BlockDisk& disk, BlockName name, By
                                              Priority priority) {
   if (disk.number() != 0 && disks_.first().last_space().room > Room::copies)
     co_return Error{Errc::disk_full, disks_.first().record().path() + " has no free space for the block index"};
+  ++disk.contents().incoming;
+  const AtEnd arrived([&disk] { --disk.contents().incoming; });
   const BlockEntry entry{.length = static_cast<std::uint32_t>(contents.size()), .disk = disk.number()};
   const auto before = std::make_shared<std::optional<BlockEntry>>();
   const auto enter = [name, entry, before, has_quarantine = quarantined_ > 0](IndexEdit& index) {

@@ -263,10 +263,11 @@ awaitable<Result<void>> Disks::drain(std::string path, Veto veto) {
 awaitable<Result<void>> Disks::forget(std::string path, bool force) {
   const auto turn = co_await one_command_.acquire();
   CO_TRY(auto* disk, further_disk(path));
-  if (!disk->failure() && (disk->is_active() || disk->stored().blocks > 0))
-    co_return Error{Errc::not_permitted,
-                    fmt::format("{} is working and holds {} blocks: empty it with chordfs disk drain first", path,
-                                disk->stored().blocks)};
+  if (const auto blocks = disk->stored().blocks + disk->contents().incoming;
+      !disk->failure() && (disk->is_active() || blocks > 0))
+    co_return Error{
+        Errc::not_permitted,
+        fmt::format("{} is working and holds {} blocks: empty it with chordfs disk drain first", path, blocks)};
   if (disk->is_read_only() && disk->stored().blocks > 0 && !force)
     co_return Error{Errc::not_permitted,
                     fmt::format("{} is read-only, and its {} blocks can still be read: move them with chordfs disk "

@@ -167,6 +167,7 @@ BlockDisk& Disks::move_to(BlockDisk& disk, const std::string& path) {
   record.set_path(path);
   auto moved = make(std::move(record));
   moved->contents() = disk.contents();
+  moved->contents().incoming = 0;
   auto& place = disks_.at(disk.number());
   replaced_.push_back(std::exchange(place, std::move(moved)));
   return *place;
@@ -421,7 +422,9 @@ awaitable<Result<DiskSpace>> Disks::space() {
 
 std::string_view Disks::state_of(const BlockDisk& disk) const {
   if (disk.failure()) return "failed";
-  if (!disk.is_active()) return disk.stored().blocks + disk.contents().damaged.blocks > 0 ? "draining" : "drained";
+  if (!disk.is_active())
+    return disk.stored().blocks + disk.contents().damaged.blocks + disk.contents().incoming > 0 ? "draining"
+                                                                                                : "drained";
   const auto uses_it = [&](const wire::StorageClass& one) { return takes_blocks(disk, one.tag()); };
   return takes_blocks(disk) || std::ranges::any_of(classes_, uses_it) ? "active" : "records";
 }

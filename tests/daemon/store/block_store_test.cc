@@ -448,6 +448,24 @@ TEST_F(FurtherDiskTest, AMarkedBlockHoldsUpTheDrainUntilItIsReadAgain) {
   runtime.run(scrubber.stop());
 }
 
+TEST_F(FurtherDiskTest, ABlockThatIsBeingWrittenHoldsUpTheDrain) {
+  ASSERT_TRUE(runtime.run(blocks->relocate({kArc, id(1)}, 0, Priority::user)));
+  platter.set_state("/further", sim::VolumeState::hung);
+  TaskGroup tasks(runtime);
+  tasks.spawn("move", [](BlockStore& store) -> awaitable<void> {
+    std::ignore = co_await store.relocate({kArc, id(1)}, 1, Priority::user);
+  }(*blocks));
+  runtime.advance(1s);
+  ASSERT_TRUE(runtime.run(blocks->disks().drain("/further")));
+  wire::BlockStatus status;
+  blocks->add_status(status);
+  EXPECT_EQ(status.disks(1).state(), "draining");
+  EXPECT_EQ(runtime.run(blocks->disks().forget("/further")).code(), Errc::not_permitted);
+  platter.set_state("/further", sim::VolumeState::mounted);
+  runtime.run(tasks.join());
+  EXPECT_TRUE(get(1));
+}
+
 TEST_F(FurtherDiskTest, AFileSurvivesAnIndexThatHasLostItsMove) {
   ASSERT_TRUE(runtime.run(blocks->annotate([](IndexEdit& index) { index.set({kArc, id(1)}, BlockEntry{100'000}); })));
   ASSERT_TRUE(runtime.run(blocks->adopt(1, {file(1)})));
