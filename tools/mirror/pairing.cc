@@ -164,6 +164,8 @@ class NewSecondary {
     *mirror_.mutable_base() = local;
     *mirror_.mutable_committed()->mutable_snapshot() = remote;
     mirror_.mutable_committed()->set_at(at);
+    // That is not known of the common snapshot.
+    mirror_.set_has_skipped(true);
   }
 
   awaitable<Result<void>> take_first_base() {

@@ -43,6 +43,7 @@ for name in home other; do
   echo $name >"$a/shared/$name/.snapshots/file"
 done
 echo later >"$a/shared/later"
+ln "$a/shared"/{home/.snapshots/file,linked}
 chordfs mirror sync /shared
 is "a file beside a name that cannot be mirrored" "$(cat "$b/shared/.snapshots/latest/later")" later
 rm "$b/work/old"
@@ -50,10 +51,14 @@ echo new >"$b/work/new"
 fails_saying 'is a mirror.*Nothing was changed' chordfs snapshot restore / night
 is "the files after a refused restore" "$(ls "$b/work")" new
 chordfs snapshot rm / night
+ln "$a/shared"/{linked,linked-again}
+chordfs mirror sync /shared
+is "a further name of a file that was passed over" "$(cat "$b/shared/.snapshots/latest/linked-again")" home
 mv "$a/shared/home"/{.snapshots,renamed}
 chordfs snapshot rm /shared/other monday
 chordfs mirror sync /shared
 is "the files that were passed over" "$(cat "$b/shared/.snapshots/latest"/{home/renamed,other/.snapshots}/file | xargs)" "home other"
+is "the names of the linked file" "$(stat -c %h "$b/shared/.snapshots/latest/linked")" 3
 chordfs mirror rm /shared
 step "a round passes over the name of a secondary's own snapshots, and a restore does not begin on a mirror"
 

@@ -97,12 +97,14 @@ step "a forced promotion fences the worker, and returns to the last commit"
 echo later >"$b/data/at-b"
 failback=$(chordfs invite mirror /data 2>/dev/null)
 fails_saying 'not empty' site_a eval "$failback"
+ln "$a/data/db" "$a/saved.db"
 site_a chordfs mirror demote /data
 site_a eval "$failback"
 is_below "bytes for the failback" "$(site_a sync_cost /data)" $mib
 same_tree "$b/data" "$a/data"
 cp "$a"/data/.snapshots/diverged-*/db "$work/diverged.db"
 is "rows that have diverged" "$(sql "$work/diverged.db" 'select count(*) from rows')" 2
+cmp "$a/saved.db" "$work/diverged.db" || fail "the failback has changed a file outside the mirror"
 exec 7>>"$b/data/at-b"
 echo last >&7
 chordfs mirror demote /data

@@ -183,9 +183,14 @@ class TreeSync {
     CO_TRY(const bool was_broken, co_await is_broken_in(older_, dir.older, pair.name, pair.left));
     CO_TRY(const bool was_skipped, pair.name == kSnapshotsName ? co_await lacks_copy(dir, pair) : Result<bool>(false));
     // A full copy keeps the directories, with their snapshots.
-    const bool stays =
+    bool stays =
         !was_broken && !was_skipped &&
         (is_incremental_ ? pair.left.ino() == pair.right.ino() : is_directory(pair.left) && is_directory(pair.right));
+    if (stays && !is_directory(pair.left) && !is_untouched(pair.left, pair.right)) {
+      CO_TRY(const auto before, co_await entry_of(copy_, place));
+      CO_TRY(const bool is_shared, co_await is_linked_outside(before));
+      stays = !is_shared;
+    }
     if (stays) inode.older = pair.left;
     if (stays && is_unchanged(inode)) {
       forget_name(pair.path);
@@ -219,6 +224,17 @@ class TreeSync {
     if (pair.left.ino() == 0) co_return false;
     CO_TRY(const auto before, co_await entry_of(copy_, {dir.copy.ino(), pair.name}));
     co_return before.ino() == 0;
+  }
+
+  /// Such a file is replaced and not changed, because its other names are not the mirror's.
+  awaitable<Result<bool>> is_linked_outside(wire::Attr copy) {
+    if (is_directory(copy) || copy.nlink() <= 1) co_return false;
+    if (const auto* known = linked_outside_.find(copy.ino())) co_return *known;
+    copy_.trim_paths(kRememberedMax);
+    CO_TRY(const auto names, co_await copy_.names_of(copy.ino(), copy.nlink()));
+    REACHED_IF(names.size() < copy.nlink(), "file with a name outside the mirror is replaced");
+    linked_outside_.put(copy.ino(), names.size() < copy.nlink());
+    co_return names.size() < copy.nlink();
   }
 
   static awaitable<Result<bool>> is_broken_in(TreeView& view, const wire::Attr& dir, const std::string& name,
@@ -286,27 +302,43 @@ class TreeSync {
 
   awaitable<Result<void>> find_older(Inode& inode) {
     if (!is_incremental_) co_return Result<void>();
-    CO_TRY(const auto names, co_await names_in(older_, inode.newer.ino()));
-    if (names.empty()) co_return Result<void>();
-    // An earlier round may have skipped it.
-    if (const auto& path = names.front().path; ("/" + path + "/").contains(fmt::format("/{}/", kSnapshotsName)))
-      if (const auto copy = co_await copy_at(path); !copy)
-        co_return copy.code() == Errc::corrupt ? Result<void>() : copy.error();
-    inode.old_path = names.front().path;
-    CO_TRY(inode.older, co_await entry_of(older_, {names.front().dir, names.front().name}));
+    CO_TRY(auto names, co_await names_in(older_, inode.newer.ino()));
+    if (!names.empty() && may_have_skipped(names.front().path)) {
+      CO_TRY(names, co_await older_.names_of(inode.newer.ino(), kLinksMax));
+    }
+    for (const auto& name : names) {
+      const auto copy = co_await old_copy_at(name.path);
+      if (copy.code() == Errc::corrupt && may_have_skipped(name.path)) continue;
+      CO_TRY_VOID(copy);
+      CO_TRY(const bool is_shared, co_await is_linked_outside(*copy));
+      if (is_shared) break;
+      inode.old_path = name.path;
+      CO_TRY(inode.older, co_await entry_of(older_, {name.dir, name.name}));
+      break;
+    }
     co_return Result<void>();
+  }
+
+  static bool may_have_skipped(const std::string& path) {
+    const auto whole = fmt::format("/{}/", path);
+    return whole.contains(fmt::format("/{}/", kSnapshotsName)) || whole.starts_with(fmt::format("/{}/", kRemovedName));
   }
 
   /// Returns the local inode that had this path before the round.
   awaitable<Result<Ino>> copy_at(std::string path) {
     if (path.empty()) co_return task_.copy.dir();
     if (const auto* known = copies_.find(path)) co_return *known;
+    CO_TRY(const auto found, co_await old_copy_at(std::move(path)));
+    co_return found.ino();
+  }
+
+  awaitable<Result<wire::Attr>> old_copy_at(std::string path) {
     const auto [above, name] = split_last(path);
     CO_TRY(const auto dir, co_await copy_at(above));
-    CO_TRY(const auto found, co_await entry_of(copy_, {dir, name}));
+    CO_TRY(auto found, co_await entry_of(copy_, {dir, name}));
     if (found.ino() == 0) co_return lost_copy();
     if (is_directory(found)) copies_.put(path, found.ino());
-    co_return found.ino();
+    co_return found;
   }
 
   /// All directories above `place` are where they belong, so no move makes a loop.
@@ -483,7 +515,7 @@ class TreeSync {
                    {task_.copy.dir(), fmt::format(".chordfs-mirror-{:016x}", task_.copy.id())},
                    std::bind_front(&TreeSync::set_aside, this)};
   Lru<std::string, Ino> copies_{kRememberedMax};
-  Lru<Ino, bool> done_{kRememberedMax};
+  Lru<Ino, bool> done_{kRememberedMax}, linked_outside_{kRememberedMax};
   bool has_broken_names_ = false, has_skipped_ = false;
   Semaphore moving_{1};
   std::set<Ino> busy_;
