@@ -119,6 +119,7 @@ Recovery plan_recovery(const ArcMap& arcs, const std::vector<wire::Status>& stat
   for (ArcNumber number = 0; number < arcs.count(); ++number) {
     const auto& arc = all[number];
     recovery.undecided += arc.relies_on_lost ? 1 : 0;
+    recovery.highest_term = std::max(recovery.highest_term, arc.term);
     if (arc.led) continue;
     if (!arc.best || !arc.best->whole()) {
       recovery.gone.push_back(number);

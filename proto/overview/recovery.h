@@ -25,6 +25,7 @@ struct Recovery {
   std::vector<ArcNumber> gone;     ///< Arcs of which no whole copy is left.
   /// The survivors of so many arcs have not noticed yet that their leader or their majority is gone.
   std::size_t undecided = 0;
+  std::uint64_t highest_term = 0;  ///< Of all arcs. An earlier recovery has raised one by kTermsSkipped.
 };
 
 /// Returns the nodes that others name and that do not answer. A new node may have the address of one.

@@ -100,7 +100,8 @@ awaitable<Result<std::uint64_t>> recovery_epoch(Client& client) {
   // Nodes before version 0.5 answer only other nodes, and drop epochs. The last cut shows what was known before.
   if (leaders.code() != Errc::not_supported) CO_TRY_VOID(leaders);
   CO_TRY(const auto settings, co_await read_settings(client));
-  co_return std::max(leaders ? sum_of_epochs(*leaders) : 0, epoch_of_cut(settings.last_cut()));
+  co_return std::max((leaders ? sum_of_epochs(*leaders) : 0) + settings.older_recoveries(),
+                     epoch_of_cut(settings.last_cut()));
 }
 
 awaitable<Result<std::vector<wire::Snapshot>>> list_snapshots(Client& client, std::uint64_t dir) {

@@ -19,7 +19,7 @@ wire::SnapshotTotals snapshot_totals(const wire::RingSettings& settings);
 
 /// Returns the ring's recovery epoch (proto/wire/epochs.h). A snapshot can be trusted only if its cut is of that.
 awaitable<Result<std::uint64_t>> recovery_epoch(Client& client);
-/// Does the same from the answers of all leaders to FindLeader.
+/// Returns the arcs' part of it, from the answers of all leaders to FindLeader.
 std::uint64_t sum_of_epochs(const std::vector<wire::QueryAnswer>& leaders);
 
 /// Returns the snapshots that are taken, the oldest first. `dir` 0 stands for all directories.

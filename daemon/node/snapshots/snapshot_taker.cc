@@ -142,7 +142,7 @@ awaitable<Result<std::int64_t>> SnapshotTaker::cut(std::uint64_t number) {
   wire::Query query;
   query.mutable_find_leader();
   CO_TRY(const auto answers, co_await ask_all_leaders(client_, std::move(query), feature::kSnapshots));
-  if (const auto first = first_cut_of(sum_of_epochs(answers)); number < first) {
+  if (const auto first = first_cut_of(sum_of_epochs(answers) + settings_.known().older_recoveries()); number < first) {
     REACHED("cuts enter a new recovery epoch");
     CO_TRY_VOID(co_await change_settings(client_, [first](wire::RingSettings& settings) {
       if (settings.last_cut() < first) settings.set_last_cut(first);

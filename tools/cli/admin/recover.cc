@@ -7,6 +7,7 @@
 #include "proto/overview/recovery.h"
 #include "proto/rpc/endpoint.h"
 #include "proto/snapshots/catalog.h"
+#include "proto/wire/epochs.h"
 #include "tools/cli/frame/session.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/reports/nodes.h"
@@ -52,6 +53,8 @@ awaitable<Result<void>> repair_names(RingClient& client) {
 }
 
 awaitable<Result<void>> repair_records(RingClient& client) {
+  CO_TRY(const auto level, co_await client.level_of(0));
+  if (!supports(level, feature::kAccounting)) co_return Result<void>();
   show_status("checking snapshots, mirrors and quotas");
   const auto lines = co_await reconcile_records(client);
   show_status("");
@@ -85,6 +88,18 @@ awaitable<Result<void>> reconcile(RingClient& client) {
                   "all arcs serve again, but may disagree: " + done.error().context + ". Run chordfs recover --yes"};
 }
 
+/// Mirrors and comparisons of snapshots notice a recovery by the epoch.
+awaitable<Result<void>> note_older_recovery(RingClient& client) {
+  CO_TRY_VOID(co_await require_feature(client, feature::kSessionEpochs));
+  CO_TRY(const auto epoch, co_await recovery_epoch(client));
+  if (epoch > 0) co_return Result<void>();
+  CO_TRY_VOID(co_await change_settings(client, [](wire::RingSettings& settings) {
+    settings.set_older_recoveries(1);
+    return Result<void>();
+  }));
+  co_return Result<void>();
+}
+
 awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> typed, bool sure) {
   std::set<Endpoint> lost;
   for (const auto& node : typed) {
@@ -98,8 +113,11 @@ awaitable<Result<int>> recover(RingClient& client, std::vector<std::string> type
     fmt::print("no other arc needs recovery: each has a majority of its replicas\n");
     // An earlier run may have been interrupted. One of version 0.4 has left no epoch, and has repaired nothing.
     if (sure && recovery.gone.empty()) {
-      CO_TRY(const auto epoch, co_await recovery_epoch(client));
-      if (epoch > 0) std::ignore = co_await ask_for_verify(client);
+      if (recovery.highest_term >= kTermsSkipped) {
+        if (const auto noted = co_await note_older_recovery(client); noted.code() != Errc::not_supported)
+          CO_TRY_VOID(noted);
+        std::ignore = co_await ask_for_verify(client);
+      }
       CO_TRY_VOID(co_await reconcile(client));
     }
     co_return recovery.gone.empty() ? kDone : kFailed;
