@@ -263,11 +263,16 @@ StopAdvice advice(const Health& health, const std::set<std::string>& nodes) {
   return advice;
 }
 
+/// A node may refuse only this machine, so another one must have missed it too.
+static bool is_surely_down(const NodeHealth& node) {
+  return node.state == NodeHealth::State::down && (node.silent_for || node.stalled_for || node.node.empty());
+}
+
 StopAdvice advice_on(const Health& health, const std::vector<NodeHealth>& nodes) {
   // What does not answer counts for no majority: stopped or not, it is the same.
   std::set<std::string> running;
   for (const auto& node : nodes)
-    if (node.state != NodeHealth::State::down) running.insert(node.node);
+    if (!is_surely_down(node)) running.insert(node.node);
   if (running.empty()) return {};
   std::vector<Endpoint> others;
   for (const auto& node : health.nodes)
@@ -285,8 +290,7 @@ std::string names_of(const std::vector<NodeHealth>& nodes) {
 
 std::string advice_text(const Health& health, const std::vector<NodeHealth>& nodes, const StopAdvice& advice) {
   const auto names = names_of(nodes);
-  if (nodes.size() == 1 && nodes[0].state == NodeHealth::State::down)
-    return names + " is down already: stopping it changes nothing";
+  if (nodes.size() == 1 && is_surely_down(nodes[0])) return names + " is down already: stopping it changes nothing";
   if (advice.may()) return fmt::format("{} can stop: every arc keeps its majority", names);
   auto text =
       fmt::format("{} cannot stop: {} would be without {}", names, arcs_text(advice.broken), quorum_text(health));
