@@ -140,6 +140,8 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
           fmt::format("the disk {} of {} has failed: see chordfs disk ls", printable(disk), printable(node.at.text())));
   for (const auto& stall : health.transfers.stalls)
     lines.push_back(fmt::format("{} cannot copy blocks: {}", printable(stall.node), printable(stall.why)));
+  if (health.transfers.is_paused && !health.transfers.stalls.empty())
+    lines.emplace_back("no other node takes over their blocks until you run chordfs rebalance resume");
   if (auto full = health.full(); full > 0)
     lines.push_back(fmt::format("the disk{} of {} {} full: delete files, add nodes, or give {} more disk space",
                                 full == 1 ? "" : "s", count_text(full, "node"), full == 1 ? "is" : "are",

@@ -92,6 +92,12 @@ awaitable<Result<int>> leave(RingClient& client, LeaveAsked asked) {
     auto after = look->health.map;
     std::erase_if(after.nodes, [&](const ClusterNode& one) { return one.answers && one.at == node; });
     warn_of_change(*look, look->health.map, after);
+    for (const auto& other : after.nodes)
+      if (!other.answers && other.maintenance_left)
+        fmt::print(stderr,
+                   "Note: {} is down for maintenance. Blocks that it holds too are handed over only once it is back or "
+                   "evicted.\n",
+                   printable(other.at.text()));
   }
   if (asked.no_wait) {
     fmt::print("{} is leaving the ring: see chordfs status\n", node.text());
