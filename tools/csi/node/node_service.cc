@@ -133,9 +133,9 @@ class NodeService final : public v1::Node::Service {
     const auto space = volume_usage(path);
     auto normal = space ? Result<void>() : space.error();
     if (normal && !mounted->flags.starts_with("ro")) normal = check_writable(path);
-    // A volume that has used up its own size is normal.
-    if (normal && space->f_bavail == 0 && (space->f_bfree > 0 || space->f_blocks == 0))
-      normal = Error{Errc::disk_full, "the volume's storage class is full, or its nodes are down: see chordfs status"};
+    if (normal && space->f_bavail == 0)
+      normal = Error{Errc::disk_full,
+                     "the volume has no free space: its size or a quota is used up, or its disks are full or down"};
     // The kubelet discards an answer without any usage, and the condition with it.
     add_usage(*response, space.value_or(decltype(space)::value_type{}));
     response->mutable_volume_condition()->set_abnormal(!normal);
