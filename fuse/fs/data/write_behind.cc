@@ -19,6 +19,8 @@ namespace chordfs::fs {
 namespace {
 constexpr Duration kLookEvery = 100ms;
 constexpr Duration kClosesWaitFor = 30s;
+/// If a part of a synchronous append is not stored by then, other mounts may append before its rest.
+constexpr Duration kStoringPartMax = 30s;
 /// A put that has timed out gets so long to succeed under another identifier.
 constexpr Duration kLastPutWithin = 4 * kClientDeadline;
 /// Behind a longer queue a block might not be stored within kPendingWaitMax.
@@ -117,8 +119,11 @@ awaitable<Result<void>> WriteBehind::append(std::shared_ptr<OpenFile> file, std:
   if (rest > 0) {
     if (!is_synchronous || fits_commit(inode->writing.unsent().bytes())) co_return Result<void>();
     const auto pieces = inode->writing.unsent().sealed(inode->writing.seal_all());
-    if (co_await stored(inode, uploads_of(pieces), core_.runtime().now())) co_return Result<void>();
-    inode->appending.part_came();
+    // The kernel sends the next part only after the answer, so the wait for it begins then.
+    inode->appending.part_came(core_.runtime().now() + kStoringPartMax);
+    const auto is_stored = co_await stored(inode, uploads_of(pieces), core_.runtime().now());
+    inode->appending.part_came(is_stored ? core_.runtime().now() + kRestWaitMax : Time());
+    if (is_stored) co_return Result<void>();
   }
   const auto done = co_await end_write(inode, {first, end, bytes.size(), source}, call);
   if (is_synchronous && done.code() == Errc::disk_full && !inode->writing.unsent().empty())
