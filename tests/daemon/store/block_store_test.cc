@@ -450,7 +450,7 @@ TEST_F(FurtherDiskTest, AMarkedBlockHoldsUpTheDrainUntilItIsReadAgain) {
 
 TEST_F(FurtherDiskTest, ABlockThatIsBeingWrittenHoldsUpTheDrain) {
   ASSERT_TRUE(runtime.run(blocks->relocate({kArc, id(1)}, 0, Priority::user)));
-  platter.set_state("/further", sim::VolumeState::hung);
+  platter.set_state("/further", VolumeState::hung);
   TaskGroup tasks(runtime);
   tasks.spawn("move", [](BlockStore& store) -> awaitable<void> {
     std::ignore = co_await store.relocate({kArc, id(1)}, 1, Priority::user);
@@ -461,7 +461,7 @@ TEST_F(FurtherDiskTest, ABlockThatIsBeingWrittenHoldsUpTheDrain) {
   blocks->add_status(status);
   EXPECT_EQ(status.disks(1).state(), "draining");
   EXPECT_EQ(runtime.run(blocks->disks().forget("/further")).code(), Errc::not_permitted);
-  platter.set_state("/further", sim::VolumeState::mounted);
+  platter.set_state("/further", VolumeState::mounted);
   runtime.run(tasks.join());
   EXPECT_TRUE(get(1));
 }
