@@ -135,7 +135,7 @@ fi
 
 # ---- What must ask nothing ----
 
-stop_node other
+for name in "${!node_pid[@]}"; do stop_node "$name"; done
 rm -r "$work/data"
 mkdir "$work/data"
 node_options=(--positions 3 --zone attic --web-name a.example --sweep-every 1 --quarantine 1h)
