@@ -164,8 +164,7 @@ class NewSecondary {
     *mirror_.mutable_base() = local;
     *mirror_.mutable_committed()->mutable_snapshot() = remote;
     mirror_.mutable_committed()->set_at(at);
-    // That is not known of the common snapshot.
-    mirror_.set_has_skipped(true);
+    mirror_.set_has_skipped(former_ && former_->has_skipped());
   }
 
   awaitable<Result<void>> take_first_base() {
