@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Installs the Debian 12 or Debian 13 packages that ChordFS needs. It needs root only if a package is missing, and does
-# nothing otherwise, so every other script may call it first.
+# nothing otherwise, so every other script may call it first. GCC 16 and CMake 4.4 are newer than Debian's, and must be
+# in PATH already.
 #
-#   packaging/install-build-deps.sh [--list] [build|package|csi|test|docker|gateways]
+#   packaging/install-build-deps.sh [--list] [build|package|csi|test|docker|gateways|released]
 #
 #   build     what compiling and running the three programs needs
 #   package   that, and what making the .deb, the .rpm and the archive needs
@@ -10,6 +11,7 @@
 #   test      that, and what the tests and lints need (the default)
 #   docker    that, and Docker for tests/mount/containers/docker.sh, which is not in the quick tier
 #   gateways  what `test` installs, and NFS and SMB servers and clients for tests/gateways
+#   released  what `test` installs, and the compiler of versions 0.1 to 0.4, for tests/released/make.sh
 #   --list    prints the package names and installs nothing
 set -euo pipefail
 
@@ -18,10 +20,13 @@ say() { echo "install-build-deps: $*" >&2; }
 list=
 [ "${1-}" != --list ] || { list=yes; shift; }
 purpose=${1-test}
-if [ $# -gt 1 ] || [[ ! $purpose =~ ^(build|package|csi|test|docker|gateways)$ ]]; then
-  echo "usage: $0 [--list] [build|package|csi|test|docker|gateways]" >&2
+if [ $# -gt 1 ] || [[ ! $purpose =~ ^(build|package|csi|test|docker|gateways|released)$ ]]; then
+  echo "usage: $0 [--list] [build|package|csi|test|docker|gateways|released]" >&2
   exit 2
 fi
+
+tests=yes
+[[ $purpose != @(build|package|csi) ]] || tests=
 
 # shellcheck source=/dev/null
 system=$(. /etc/os-release 2>/dev/null && echo "${ID-linux} ${VERSION_ID-}") || system=unknown
@@ -36,7 +41,7 @@ case $system in
 esac
 
 packages=(
-  clang-19 lld-19 cmake ninja-build pkg-config protobuf-compiler fuse3
+  binutils libc6-dev ninja-build pkg-config protobuf-compiler fuse3
   "libboost$boost-dev" "libboost-json$boost-dev" libprotobuf-dev libssl-dev libfuse3-dev librocksdb-dev libisal-dev
   libjemalloc-dev libspdlog-dev libfmt-dev libcli11-dev libtomlplusplus-dev libsystemd-dev prometheus-cpp-dev
   # RocksDB's static library needs these.
@@ -44,11 +49,13 @@ packages=(
 )
 [ "$purpose" = build ] || packages+=(help2man dpkg-dev file rpm xz-utils)
 [[ $purpose = @(build|package) ]] || packages+=(libgrpc++-dev protobuf-compiler-grpc)
-[[ $purpose != @(test|docker|gateways) ]] || packages+=(
-  # The test builds use the sanitizers' runtime and a compiler cache.
-  libclang-rt-19-dev llvm-19 ccache git ca-certificates time
+[ -z "$tests" ] || packages+=(
+  # The test builds use a compiler cache and a faster linker.
+  ccache lld git ca-certificates time
+  # The fuzzers need Clang.
+  clang-22 libclang-rt-22-dev
   # The lints use these.
-  clang-format-19 clang-tidy-19 shellcheck flake8 mypy lintian
+  clang-format-22 clang-tidy-22 shellcheck flake8 mypy lintian
   # The tests themselves use these.
   libgtest-dev libgmock-dev librapidcheck-dev python3 acl attr fio iproute2 openssl procps tar
   # tests/mount runs these programs on a ring.
@@ -65,16 +72,17 @@ packages=(
   chromium
   # `chordfs-sim plot` draws with gnuplot.
   gnuplot-nox
-  # tests/packaging installs into minimal Debian systems, and shows that CMake refuses GCC.
+  # tests/packaging installs into minimal Debian systems, and shows that CMake refuses their GCC.
   debootstrap debian-archive-keyring g++
 )
 # tests/mount/posix/old_kernel.sh runs Debian's kernel as a program, which does not exist for arm64.
-[[ $purpose != @(test|docker|gateways) || $(dpkg --print-architecture) != amd64 ]] || packages+=(user-mode-linux)
+[[ -z $tests || $(dpkg --print-architecture) != amd64 ]] || packages+=(user-mode-linux)
 [ "$purpose" != gateways ] || packages+=(
   smbclient libnfs-dev kmod
   # The servers need these libraries. The names of the -dev packages are the same in both releases.
   libntirpc-dev liburcu-dev libnfsidmap1 libdbus-1-3 libwrap0
 )
+[ "$purpose" != released ] || packages+=(clang-19 lld-19)
 # dockerd needs the library.
 [ "$purpose" != docker ] || packages+=(libdevmapper1.02.1 "${compose[@]}")
 [ -z "$list" ] || { printf '%s\n' "${packages[@]}"; exit 0; }
@@ -85,7 +93,7 @@ for package in "${packages[@]}"; do
 done
 # tests/packaging/alerts.sh needs promtool. Its package would start a Prometheus server, so only that program is unpacked.
 promtool=
-[[ $purpose != @(test|docker|gateways) ]] || command -v promtool >/dev/null || promtool=promtool
+[ -z "$tests" ] || command -v promtool >/dev/null || promtool=promtool
 # Docker's packages would start an engine, which changes the firewall, and would replace a Docker from elsewhere. So they too
 # are only unpacked, into a directory that is not in PATH.
 docker_home=/usr/local/lib/chordfs-tests/docker

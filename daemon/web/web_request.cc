@@ -6,14 +6,14 @@
 #include <sstream>
 
 // Beast 1.83 uses std::aligned_storage, which C++23 deprecates.
-#pragma clang diagnostic push
-#pragma clang diagnostic ignored "-Wdeprecated-declarations"
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 #include <boost/beast/core/string.hpp>
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
 #include <boost/beast/http/write.hpp>
-#pragma clang diagnostic pop
+#pragma GCC diagnostic pop
 
 namespace chordfs {
 

@@ -71,7 +71,7 @@ done
 if [ ${#missing[@]} -gt 0 ]; then
   [ "$released_folder" != "$shared_released_folder" ] ||
     die "$released_folder lacks ${missing[*]}: set CHORDFS_RELEASED to a folder that this script may fill"
-  packaging/install-build-deps.sh test
+  packaging/install-build-deps.sh released
   scratch=$(mktemp -d "${CHORDFS_TEST_DIR:-/var/tmp}/chordfs-released.XXXXXX")
   trap 'rm -rf "$scratch"' EXIT
   for release in "${missing[@]}"; do

@@ -5,23 +5,21 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
-# GCC 12 miscompiles coroutines, and no later GCC has passed the tests. libstdc++ hides std::expected from Clang before 19.
-# CMake does not wrap a message that begins with a space.
-if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang" OR CMAKE_CXX_COMPILER_VERSION VERSION_LESS 19)
-  message(FATAL_ERROR " ${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION} cannot build ChordFS: install Clang 19 or newer, "
-    "then run cmake --fresh with -DCMAKE_CXX_COMPILER=clang++-19")
-endif()
-include(CheckCXXSymbolExists)
-check_cxx_symbol_exists(__cpp_lib_move_only_function version CHORDFS_HAS_CXX23_LIBRARY)
-if(NOT CHORDFS_HAS_CXX23_LIBRARY)
-  message(FATAL_ERROR " The C++ library of ${CMAKE_CXX_COMPILER} lacks C++23: install libstdc++ 12 or newer, then run cmake --fresh")
+# GCC builds the releases. Clang builds what GCC cannot: the libFuzzer programs, and the cross build for arm64.
+set(oldest_GNU 16)
+set(oldest_Clang 22)
+set(oldest "${oldest_${CMAKE_CXX_COMPILER_ID}}")
+if(NOT oldest OR CMAKE_CXX_COMPILER_VERSION VERSION_LESS oldest)
+  # CMake does not wrap a message that begins with a space.
+  message(FATAL_ERROR " ${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION} cannot build ChordFS: install GCC ${oldest_GNU} or newer, "
+    "then run cmake --fresh with -DCMAKE_CXX_COMPILER=PATH-OF-G++")
 endif()
 
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "Debug, Release, RelWithDebInfo" FORCE)
 endif()
 set(CMAKE_CXX_FLAGS_RELEASE "-O2")
-set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -gline-tables-only")
+set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1")
 set(CHORDFS_SANITIZE "" CACHE STRING "Sanitizers for the whole build, as -fsanitize takes them: address,undefined,fuzzer-no-link or thread")
 
 # Each library or program is one translation unit, so that headers are parsed and templates compiled once for all its files.
@@ -30,7 +28,7 @@ option(CMAKE_UNITY_BUILD "Compile the source files of a target as one" ON)
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 set(CMAKE_OPTIMIZE_DEPENDENCIES ON)
 
-# Clang needs a tenth less time with jemalloc and huge pages, and the programs need that library anyway.
+# The compiler is faster with jemalloc and huge pages, and the programs need that library anyway.
 set(CMAKE_CXX_COMPILER_LAUNCHER env)
 find_library(CHORDFS_COMPILER_MALLOC libjemalloc.so.2 HINTS /usr/lib/${CMAKE_HOST_SYSTEM_PROCESSOR}-linux-gnu NO_CMAKE_FIND_ROOT_PATH)
 if(CHORDFS_COMPILER_MALLOC)
@@ -52,8 +50,19 @@ target_include_directories(chordfs_options INTERFACE ${PROJECT_SOURCE_DIR} ${PRO
 # Its cache of two coroutine frames mostly misses, and then takes a slower path through jemalloc than operator new does.
 target_compile_definitions(chordfs_options INTERFACE BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED
   BOOST_ASIO_DISABLE_BOOST_SOURCE_LOCATION BOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING CHORDFS_VERSION="${PROJECT_VERSION}")
-target_compile_options(chordfs_options INTERFACE -Wall -Wextra -Wshadow -Wno-missing-field-initializers
-  -fno-omit-frame-pointer "SHELL:-Xclang -fno-pch-timestamp")
+target_compile_options(chordfs_options INTERFACE -Wall -Wextra -Wno-missing-field-initializers -fno-omit-frame-pointer)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # GCC's -Wshadow would also reject a parameter that is named after the member which it initializes. In a unity build it takes
+  # every source for a header, and so warns of each coroutine that holds a lambda.
+  target_compile_options(chordfs_options INTERFACE -Wshadow=local -Wno-subobject-linkage)
+  # These warnings come from the optimizer, which reports paths that cannot be taken in the inlined code of Boost and libstdc++.
+  target_compile_options(chordfs_options INTERFACE -Wno-array-bounds -Wno-dangling-pointer -Wno-maybe-uninitialized
+    -Wno-stringop-overflow -Wno-stringop-overread)
+  # A unit takes a fifteenth less time if the compiler does not collect garbage below 2 GiB.
+  target_compile_options(chordfs_options INTERFACE --param=ggc-min-heapsize=2097152)
+else()
+  target_compile_options(chordfs_options INTERFACE -Wshadow "SHELL:-Xclang -fno-pch-timestamp")
+endif()
 target_link_libraries(chordfs_options INTERFACE Boost::headers spdlog::spdlog)
 
 include(CheckLinkerFlag)
@@ -67,7 +76,7 @@ if(CHORDFS_TESTS)
   target_compile_options(chordfs_options INTERFACE -Werror)
   target_compile_definitions(chordfs_options INTERFACE CHORDFS_PLANTED_DEFECTS)
 else()
-  # Packaged programs must not depend on where they were built. Test builds keep whole paths, which llvm-cov needs.
+  # Packaged programs must not depend on where they were built. Test builds keep whole paths, which gcov needs.
   target_compile_options(chordfs_options INTERFACE -ffile-prefix-map=${PROJECT_SOURCE_DIR}/= -ffile-prefix-map=${PROJECT_BINARY_DIR}/=)
 endif()
 

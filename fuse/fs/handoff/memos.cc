@@ -1,5 +1,9 @@
 #include "fuse/fs/handoff/memos.h"
 
+#if defined(__x86_64__)
+#include <emmintrin.h>
+#endif
+
 #include <algorithm>
 #include <atomic>
 #include <cstring>
@@ -20,21 +24,22 @@ Label& label_of(Slots::Slot slot) {
   return *reinterpret_cast<Label*>(slot.data());
 }
 
-/// Only a restarted process reads a large memo, so its bytes bypass the processor's caches. An ordinary copy would
-/// first load each line of the destination from memory.
+/// Only a restarted process reads a large memo, so on x86-64 its bytes bypass the processor's caches. An ordinary copy
+/// would first load each line of the destination from memory.
 void copy_body(std::string_view body, char* to) {
-  constexpr std::size_t kUncachedBytesMin = 64U << 10, kLineBytes = 64;
-  using Line = std::uint64_t __attribute__((vector_size(kLineBytes), may_alias));
   std::size_t done = 0;
+#if defined(__x86_64__)
+  constexpr std::size_t kUncachedBytesMin = 64U << 10, kLineBytes = 64;
   if (body.size() >= kUncachedBytesMin) {
     done = body.copy(to, -reinterpret_cast<std::uintptr_t>(to) % kLineBytes);
-    for (Line line; done + kLineBytes <= body.size(); done += kLineBytes) {
-      std::memcpy(&line, body.data() + done, kLineBytes);
-      __builtin_nontemporal_store(line, reinterpret_cast<Line*>(to + done));
+    for (; done + sizeof(__m128i) <= body.size(); done += sizeof(__m128i)) {
+      _mm_stream_si128(reinterpret_cast<__m128i*>(to + done),
+                       _mm_loadu_si128(reinterpret_cast<const __m128i*>(body.data() + done)));
     }
     // Such stores are not ordered with the one that publishes the memo.
-    std::atomic_thread_fence(std::memory_order_seq_cst);
+    _mm_sfence();
   }
+#endif
   body.copy(to + done, body.size() - done, done);
 }
 }  // namespace

@@ -21,7 +21,7 @@ inline void relax_processor() {
 #if defined(__x86_64__)
     __builtin_ia32_pause();
 #elif defined(__aarch64__)
-    __builtin_arm_yield();
+    asm volatile("yield");
 #endif
   }
 }

@@ -13,11 +13,11 @@
 #include <filesystem>
 #include <memory>
 // Beast 1.83 uses std::aligned_storage, which C++23 deprecates.
-#pragma clang diagnostic push
-#pragma clang diagnostic ignored "-Wdeprecated-declarations"
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 #include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/http.hpp>
-#pragma clang diagnostic pop
+#pragma GCC diagnostic pop
 
 #include "proto/base/process/state_directory.h"
 #include "proto/rpc/tcp/incoming_limits.h"

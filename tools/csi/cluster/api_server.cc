@@ -15,11 +15,11 @@
 #include <fstream>
 #include <optional>
 // Beast 1.83 uses std::aligned_storage, which C++23 deprecates.
-#pragma clang diagnostic push
-#pragma clang diagnostic ignored "-Wdeprecated-declarations"
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 #include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/http.hpp>
-#pragma clang diagnostic pop
+#pragma GCC diagnostic pop
 
 #include "proto/base/runtime.h"
 #include "proto/base/text/printable.h"
