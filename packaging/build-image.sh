@@ -44,7 +44,7 @@ emulator=() ldd=(ldd) strip=strip
 if [ -n "$sysroot" ]; then
   "$root/packaging/arm64/sysroot.sh"
   emulator=("$root/packaging/arm64/run.sh")
-  ldd=("${emulator[@]}" -E LD_TRACE_LOADED_OBJECTS=1) strip=llvm-strip-19
+  ldd=("${emulator[@]}" -E LD_TRACE_LOADED_OBJECTS=1) strip=llvm-strip-22
   export DPKG_ADMINDIR=$sysroot/dpkg
 fi
 

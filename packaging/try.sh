@@ -87,7 +87,7 @@ say "Mounted through one of them"
 show "$bin/chordfs-mount" "$mnt" --via $((port + 3))
 
 say "A real file in and out"
-file=$(readlink -f "$(command -v clang++-19 || command -v bash)")
+file=$(readlink -f "$(command -v bash)")
 show mkdir "$mnt/programs"
 show cp "$file" "$mnt/programs/"
 show ls -l "$mnt/programs"

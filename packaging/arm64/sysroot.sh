@@ -15,12 +15,12 @@ libraries=$("$root/packaging/install-build-deps.sh" --list test | grep -e '-dev$
 gcc=$(dpkg-query --show --showformat='${Version}' "libstdc++6:$(dpkg --print-architecture)")
 mapfile -t packages < <(printf '%s\n' "$libraries" "libstdc++-${gcc%%.*}-dev" | LC_ALL=C sort)
 
-if ! hash qemu-aarch64 llvm-strip-19 2>/dev/null; then
-  [ "$(id -u)" -eq 0 ] || { say "run this script as root, or install qemu-user and llvm-19"; exit 1; }
-  say "installing qemu-user and llvm-19"
+if ! hash qemu-aarch64 llvm-strip-22 2>/dev/null; then
+  [ "$(id -u)" -eq 0 ] || { say "run this script as root, or install qemu-user and llvm-22"; exit 1; }
+  say "installing qemu-user and llvm-22"
   apt-get update -qq || say "apt-get update failed; going on with the package lists that are there"
   # The recommended qemu-user-binfmt would register the emulator with the kernel.
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-remove --no-install-recommends qemu-user llvm-19 >/dev/null
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-remove --no-install-recommends qemu-user llvm-22 >/dev/null
 fi
 [ "$(cat "$sysroot/packages" 2>/dev/null)" != "${packages[*]}" ] || exit 0
 

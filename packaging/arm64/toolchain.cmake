@@ -23,4 +23,4 @@ set(ENV{PKG_CONFIG_LIBDIR}
 unset(ENV{PKG_CONFIG_PATH})
 
 # GNU strip knows only the machine's own architecture.
-find_program(CMAKE_STRIP llvm-strip-19 REQUIRED)
+find_program(CMAKE_STRIP llvm-strip-22 REQUIRED)

@@ -5,8 +5,7 @@ import itertools
 import re
 
 SWITCH = re.compile(r"\bMUTANT\b")
-# A mutant need not be free of warnings.
-PREAMBLE = '#pragma clang diagnostic ignored "-Weverything"\n#include "tests/mutants/switch.h"\n#line 1\n'
+PREAMBLE = '#include "tests/mutants/switch.h"\n#line 1\n'
 
 
 class BadPatch(Exception):

@@ -38,6 +38,7 @@ def enter(root, copy):
 
 def build(target, jobs):
     if not os.path.exists(f"{BUILD}/build.ninja"):
-        subprocess.run(["cmake", "-S", ".", "-B", BUILD, "-G", "Ninja", "-DCHORDFS_TESTS=ON"], check=True,
-                       stdout=subprocess.DEVNULL)
+        # A mutant need not be free of warnings.
+        subprocess.run(["cmake", "-S", ".", "-B", BUILD, "-G", "Ninja", "-DCHORDFS_TESTS=ON", "-DCMAKE_CXX_FLAGS=-w"],
+                       check=True, stdout=subprocess.DEVNULL)
     subprocess.run(["ninja", "-C", BUILD, "--quiet", "-k", "0", "-j", str(jobs), target], check=True)

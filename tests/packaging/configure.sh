@@ -20,8 +20,8 @@ if grep -m 1 -oE 'CHORDFS_PLANTED_DEFECTS|-Werror| -O[^2] ' "$work/build/compile
 fi
 step "the release build needs no test library"
 
-# GCC is refused before anything is compiled with the project's options, so its version does not matter.
-refuses 'GNU [0-9.]+ cannot build ChordFS: install Clang 19' -DCMAKE_CXX_COMPILER=g++
+# Debian 12 has GCC 12, and Debian 13 has GCC 14.
+refuses 'GNU 1[24][0-9.]+ cannot build ChordFS: install GCC 16' -DCMAKE_CXX_COMPILER=/usr/bin/g++
 
 mkdir "$work/pkgconfig"
 sed 's/^Version:.*/Version: 99.1.0/' "$(pkg-config --variable=pcfiledir rocksdb)/rocksdb.pc" >"$work/pkgconfig/rocksdb.pc"

@@ -24,7 +24,7 @@ import tempfile
 from history import text_of
 
 # A precompiled header must agree with all its users on this option, which has no effect outside submodules.
-COMPILER = ["clang++-19", "-w", "-Xclang", "-fmodules-local-submodule-visibility"]
+COMPILER = ["clang++-22", "-w", "-Xclang", "-fmodules-local-submodule-visibility"]
 # Only third-party headers are precompiled. The check cannot tell that a file lacks one of these.
 PRECOMPILED = """
     algorithm chrono deque expected filesystem functional map memory optional set span string vector spdlog/spdlog.h

@@ -111,7 +111,7 @@ WORDS = [
     (r"\b(uniform_int|uniform_real|normal|bernoulli|exponential|poisson|geometric|discrete)_distribution\b|\bstd::shuffle\b",
      "code", "not the same in every library: Runtime::below(n)"),
     (r"\busing\s+namespace\s+std\s*;", "code", "write std::"),
-    (r"#include\s*<format>|\bstd::format\b", "code", "does not compile with libstdc++ 12: fmt::format"),
+    (r"#include\s*<format>|\bstd::format\b", "code", "spdlog and the formatters of our types use fmt: fmt::format"),
     (r"\b(TODO|FIXME|XXX)\b", "text", "finish it, or write an issue"),
     (r"\t", "text", "spaces"),
     (r"\bfile\s*\(\s*GLOB", "cmake", "list the sources"),

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""clang-tidy-19, with the rules of .clang-tidy, over each C++ file that is new since the commit BASE.
+"""clang-tidy-22, with the rules of .clang-tidy, over each C++ file that is new since the commit BASE.
 
     check_tidy.py [--recent] BUILD      BUILD: this tree, built; exit 1 if anything is found, 77 without git's history
 
@@ -125,18 +125,18 @@ def split(paths, errors):
 
 def compiling_parts(paths, flags):
     """This splits the files until each part compiles. The compiler finds that out much faster than clang-tidy does."""
-    if len(paths) > 1 and (errors := run_on(paths, ["clang++-19", "-fsyntax-only", "-w"], flags).stderr):
+    if len(paths) > 1 and (errors := run_on(paths, ["clang++-22", "-fsyntax-only", "-w"], flags).stderr):
         return [part for half in split(paths, errors) for part in compiling_parts(half, flags)]
     return [paths]
 
 
 def tidy(paths, flags):
     seen = "/(" + "|".join(map(re.escape, paths)) + ")$"
-    run = run_on(paths, ["clang-tidy-19", "--quiet", f"--config-file={pathlib.Path('.clang-tidy').resolve()}",
+    run = run_on(paths, ["clang-tidy-22", "--quiet", f"--config-file={pathlib.Path('.clang-tidy').resolve()}",
                          f"--header-filter={seen}"], ["--", *flags])
     if run.stdout or run.returncode == 0:
         return run.stdout
-    return f"{run.stderr}clang-tidy-19 ended with code {run.returncode}\n"
+    return f"{run.stderr}clang-tidy-22 ended with code {run.returncode}\n"
 
 
 def check(paths, flags):
@@ -152,8 +152,8 @@ def check(paths, flags):
 
 def main(build, recent):
     """This checks the repository in the current directory and returns the exit code."""
-    if not shutil.which("clang-tidy-19"):
-        print("check_tidy: clang-tidy-19 is not installed; run packaging/install-build-deps.sh test")
+    if not shutil.which("clang-tidy-22"):
+        print("check_tidy: clang-tidy-22 is not installed; run packaging/install-build-deps.sh test")
         return 1
     try:
         # Headers too, for one may be included by old files only.

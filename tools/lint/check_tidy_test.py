@@ -82,7 +82,7 @@ class Tidy(ScratchRepository):
 
     def test_missing_linter_fails(self):
         with mock.patch.dict(os.environ, PATH=os.getcwd()):
-            self.expect(1, "clang-tidy-19 is not installed")
+            self.expect(1, "clang-tidy-22 is not installed")
 
     def test_sources_with_the_same_private_names_stay_apart(self):
         private = "namespace {\n%s\n}  // namespace\n"

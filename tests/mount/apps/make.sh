@@ -10,7 +10,7 @@ small_project() {
   mkdir -p "$1/samples"
   echo 'int answer(void);' >"$1/answer.h"
   printf '#include "answer.h"\nint answer(void) { return 42; }\n' >"$1/answer.c"
-  printf 'cmake_minimum_required(VERSION 3.16)\nproject(small C)\nadd_library(answer answer.c)\nadd_subdirectory(samples)\n' \
+  printf 'cmake_minimum_required(VERSION 4.4)\nproject(small C)\nadd_library(answer answer.c)\nadd_subdirectory(samples)\n' \
     >"$1/CMakeLists.txt"
   for number in 1 2 3 4 5; do
     printf '#include "../answer.h"\nint main(void) { return answer() != 42; }\n' >"$1/samples/$number.c"
@@ -32,8 +32,7 @@ top=$(at m)/project
 quietly() { "$@" >"$work/log/output" 2>&1 || { tail -n 50 "$work/log/output" >&2; fail "$*"; }; }
 
 cp -r "$sources" "$top"
-quietly cmake -S "$top" -B "$top/build" -G "Unix Makefiles" -DCMAKE_C_COMPILER=clang-19 -DCMAKE_CXX_COMPILER=clang++-19 \
-  -DBUILD_GMOCK=OFF -Dgtest_build_samples=ON
+quietly cmake -S "$top" -B "$top/build" -G "Unix Makefiles" -DBUILD_GMOCK=OFF -Dgtest_build_samples=ON
 step "configured: $(find "$top" | wc -l) objects"
 quietly make -C "$top/build" -j4
 step "built: $(find "$top/build" -type f | wc -l) files, $(du -sm "$top/build" | cut -f 1) MiB"

@@ -20,7 +20,7 @@ run() { python3 "$here/crashes/damage.py" "$seed.$round" "$@"; }
 
 # ---- The victim ----
 
-clang-19 -shared -fPIC -o calls.so "$here/crashes/damage_calls.c"
+cc -shared -fPIC -o calls.so "$here/crashes/damage_calls.c"
 truncate -s 4096 plan
 mkdir preloading
 cat >preloading/chordfs-node <<END

@@ -8,7 +8,7 @@ shift
 
 # Linux 6.1 saves the registers of its processes in a buffer of fixed size. The host restores them only from a buffer of the
 # processor's full XSAVE size, which is larger with AMX. The guest never uses AMX, so zeros can fill the rest.
-clang-19 -O2 -shared -fPIC -x c -o "$folder/xsave.so" - <<'END'
+cc -O2 -shared -fPIC -x c -o "$folder/xsave.so" - <<'END'
 #include <elf.h>
 #include <linux/ptrace.h>
 #include <string.h>

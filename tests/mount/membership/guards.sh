@@ -20,7 +20,7 @@ done
 wait_whole a
 
 step "the leader of the trash starts with a clock that is two days ahead"
-clang-19 -shared -fPIC -x c -o ahead.so - <<'END'
+cc -shared -fPIC -x c -o ahead.so - <<'END'
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
