@@ -31,6 +31,10 @@ foreach(library IN LISTS bundled)
     FILE_PERMISSIONS OWNER_READ OWNER_WRITE GROUP_READ WORLD_READ TYPE FILE)
 endforeach()
 
+# The C++ library is the compiler's and not Debian's. It may come with 20 MB of debug information.
+execute_process(COMMAND ${STRIP} --strip-unneeded ${prefix}/lib/chordfs/libstdc++.so.6 COMMAND_ERROR_IS_FATAL ANY)
+list(FILTER bundled EXCLUDE REGEX "/libstdc\\+\\+\\.so")
+
 # dpkg may know a file under /lib or under /usr/lib, so the patterns name only its last directory. Two libraries are headers.
 set(patterns ${bundled} ${ARCHIVES} /usr/include/CLI/CLI.hpp /usr/include/toml++/toml.h)
 list(TRANSFORM patterns REPLACE "^.*(/[^/]+/[^/]+)$" "*\\1")
@@ -55,6 +59,8 @@ foreach(package IN LISTS packages)
   file(COPY_FILE ${SYSROOT}/usr/share/doc/${binary}/copyright ${licences}/${source}.txt)
   list(APPEND sources "  ${source}=${source_version}")
 endforeach()
+# Every version of GCC has the same licence, whose text Debian's own C++ library brings.
+file(COPY_FILE ${SYSROOT}/usr/share/doc/libstdc++6/copyright ${licences}/gcc.txt)
 # Debian's copyright files refer to these texts, which other systems do not have.
 foreach(name Apache-2.0 GPL-2 GPL-3 LGPL-2.1)
   file(COPY_FILE /usr/share/common-licenses/${name} ${licences}/${name}.txt)

@@ -52,8 +52,8 @@ packages=(
 [ -z "$tests" ] || packages+=(
   # The test builds use a compiler cache and a faster linker.
   ccache lld git ca-certificates time
-  # The fuzzers need Clang.
-  clang-22 libclang-rt-22-dev
+  # The fuzzers and the line coverage need Clang.
+  clang-22 libclang-rt-22-dev llvm-22
   # The lints use these.
   clang-format-22 clang-tidy-22 shellcheck flake8 mypy lintian
   # The tests themselves use these.

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Prepares a cross build for arm64: unpacks Debian's arm64 libraries into build-arm64-sysroot, and installs qemu-user and LLVM's
-# binary tools, for which alone it needs root. It does nothing if all is there. Remove the folder to get newer libraries.
+# Prepares a cross build for arm64: unpacks Debian's arm64 libraries and GCC 16's C++ library into build-arm64-sysroot, and
+# installs qemu-user and Clang, for which alone it needs root. It does nothing if all is there. Remove the folder to get newer
+# libraries.
 set -euo pipefail
 shopt -s inherit_errexit
 umask 022
@@ -10,19 +11,22 @@ say() { echo "arm64/sysroot: $*" >&2; }
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 sysroot=$root/build-arm64-sysroot
 
-# One sysroot serves the release, the CSI driver and the tests. In a native build, Clang's package brings the C++ library.
+# One sysroot serves the release, the CSI driver and the tests. CMake's checks of the compiler link with Debian's C++ library.
 libraries=$("$root/packaging/install-build-deps.sh" --list test | grep -e '-dev$' | grep -vE '^(dpkg|libclang)-')
 gcc=$(dpkg-query --show --showformat='${Version}' "libstdc++6:$(dpkg --print-architecture)")
 mapfile -t packages < <(printf '%s\n' "$libraries" "libstdc++-${gcc%%.*}-dev" | LC_ALL=C sort)
 
-if ! hash qemu-aarch64 llvm-strip-22 2>/dev/null; then
-  [ "$(id -u)" -eq 0 ] || { say "run this script as root, or install qemu-user and llvm-22"; exit 1; }
-  say "installing qemu-user and llvm-22"
+tools=(qemu-user clang-22 lld-22 llvm-22)
+if ! hash qemu-aarch64 clang++-22 ld.lld-22 llvm-strip-22 2>/dev/null; then
+  [ "$(id -u)" -eq 0 ] || { say "run this script as root, or install ${tools[*]}"; exit 1; }
+  say "installing ${tools[*]}"
   apt-get update -qq || say "apt-get update failed; going on with the package lists that are there"
   # The recommended qemu-user-binfmt would register the emulator with the kernel.
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-remove --no-install-recommends qemu-user llvm-22 >/dev/null
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-remove --no-install-recommends "${tools[@]}" >/dev/null
 fi
-[ "$(cat "$sysroot/packages" 2>/dev/null)" != "${packages[*]}" ] || exit 0
+runtime=(libstdcxx-devel_linux-aarch64=16 libgcc-devel_linux-aarch64=16)
+[ "$(cat "$sysroot/packages" 2>/dev/null)" != "${packages[*]} ${runtime[*]}" ] || exit 0
+hash micromamba 2>/dev/null || { say "GCC 16's C++ library for arm64 comes from conda-forge: install micromamba"; exit 1; }
 
 say "unpacking ${#packages[@]} packages and their dependencies into $sysroot"
 apt=$(mktemp -d)
@@ -64,4 +68,7 @@ for package in "$apt"/archives/*.deb; do
 done >"$sysroot/dpkg/status"
 # An absolute link would lead to the machine's own files.
 find "$sysroot" -type l -lname '/*' | while read -r link; do ln -sfnr "$sysroot$(readlink "$link")" "$link"; done
-echo "${packages[*]}" >"$sysroot/packages"
+micromamba create --quiet --yes --prefix "$sysroot/conda" --override-channels --channel conda-forge --no-deps "${runtime[@]}" >&2
+ln -sr "$sysroot"/conda/lib/gcc/aarch64-conda-linux-gnu/16.* "$sysroot/gcc"
+ln -sfr "$sysroot/gcc/libstdc++.so.6" "$sysroot/usr/lib/aarch64-linux-gnu/libstdc++.so.6"
+echo "${packages[*]} ${runtime[*]}" >"$sysroot/packages"

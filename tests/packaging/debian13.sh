@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The source builds on Debian 13 with that system's own packages. The tests that depend on the internals of RocksDB and libfuse
+# The source builds on Debian 13 with that system's libraries and this machine's GCC and CMake. The tests that depend on the internals of RocksDB and libfuse
 # pass with its newer versions of them.
 # Further arguments go to CMake, as -DCHORDFS_UNTESTED_ROCKSDB=ON does.
 # shellcheck source=tests/packaging/lib.sh
@@ -15,9 +15,17 @@ quietly inside trixie sh -ec 'apt-get install --simulate --no-install-recommends
 apt_install trixie libgtest-dev libgmock-dev librapidcheck-dev python3 git procps iproute2 attr e2fsprogs xfsprogs btrfs-progs
 step "Debian 13 has all packages"
 
-# The test is about the system's headers and libraries, so it optimizes little and compiles faster.
-quietly inside trixie cmake -S /src -B /build -G Ninja -DCHORDFS_TESTS=ON -DCMAKE_BUILD_TYPE=None \
-  -DCMAKE_CXX_FLAGS='-O1 -mllvm=-fast-isel' "$@"
+# Both tools can be moved with their prefix. GCC's is four levels above its folder lib/gcc/TARGET/VERSION.
+gcc=$(realpath "$(dirname "$(g++ -print-libgcc-file-name)")/../../../..")
+cmake=$(realpath "$(dirname "$(realpath "$(command -v cmake)")")/..")
+[[ $gcc != /usr && $cmake != /usr ]] || skip "GCC and CMake cannot be copied from /usr"
+for tool in gcc cmake; do [ -e "$roots/trixie/opt/$tool" ] || cp -a "${!tool}" "$roots/trixie/opt/$tool"; done
+dirname "$(realpath "$(g++ -print-file-name=libstdc++.so.6)")" | sed "s|^$gcc|/opt/gcc|" >"$roots/trixie/etc/ld.so.conf.d/0-gcc.conf"
+quietly inside trixie ldconfig
+apt_install trixie lld
+
+quietly inside trixie /opt/cmake/bin/cmake -S /src -B /build -G Ninja -DCHORDFS_TESTS=ON \
+  -DCMAKE_CXX_COMPILER="/opt/gcc/bin/$(g++ -dumpmachine)-g++" -DCMAKE_CXX_FLAGS=--sysroot=/ "$@"
 quietly inside trixie ninja -C /build -k 0 -j "$(nproc)" chordfs-node chordfs-mount chordfs store_test
 step "the source builds"
 

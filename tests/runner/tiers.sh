@@ -2,10 +2,10 @@
 # shellcheck shell=bash disable=SC2154
 
 # shellcheck disable=SC2034  # tests/run.sh reads it.
-shares=(swarm asan exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim ring_seeds includes
+shares=(swarm asan fuzz exhaustive sizes timed packages debian13 programs seeds lived_in faults asan_sim ring_seeds includes
   kubernetes gateways arm64 arm64_unit arm64_files mutants sweep_{1..10})
 programs=(chordfs-node chordfs-mount chordfs)
-address_sanitizer=address,undefined,fuzzer-no-link
+address_sanitizer=address,undefined
 needs_docker='^mount_docker$'
 
 # The last two options save time. A test that is run by hand shows whole stacks of where memory was allocated and freed.
@@ -34,8 +34,12 @@ quick_tier() {
 }
 
 share_asan() {
-  build asan-build build-asan "$address_sanitizer" tests_unit tests_fuzz || return
-  CHORDFS_SIM_SEEDS=1 check asan build-asan -L '^(unit|fuzz)$'
+  build asan-build build-asan "$address_sanitizer" tests_unit || return
+  CHORDFS_SIM_SEEDS=1 check asan build-asan -L '^unit$'
+}
+
+share_fuzz() {
+  CXX=clang++-22 build fuzz-build build-fuzz "$address_sanitizer,fuzzer-no-link" tests_fuzz && check fuzz build-fuzz -L '^fuzz$'
 }
 
 share_asan_sim() {

@@ -15,12 +15,30 @@ if(NOT oldest OR CMAKE_CXX_COMPILER_VERSION VERSION_LESS oldest)
     "then run cmake --fresh with -DCMAKE_CXX_COMPILER=PATH-OF-G++")
 endif()
 
+# Both compilers use the C++ library of that GCC. Left to itself, Clang would take that of Debian's older one.
+if(NOT CHORDFS_GCC_DIR)
+  set(gcc g++)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    set(gcc ${CMAKE_CXX_COMPILER})
+  endif()
+  execute_process(COMMAND ${gcc} -print-libgcc-file-name OUTPUT_VARIABLE libgcc COMMAND_ERROR_IS_FATAL ANY)
+  cmake_path(GET libgcc PARENT_PATH CHORDFS_GCC_DIR)
+endif()
+cmake_path(GET CHORDFS_GCC_DIR FILENAME CHORDFS_GCC_VERSION)
+if(CHORDFS_GCC_VERSION VERSION_LESS oldest_GNU)
+  message(FATAL_ERROR " The C++ library of GCC ${CHORDFS_GCC_VERSION} is too old: put the g++ of GCC ${oldest_GNU} or newer first in PATH")
+endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  add_compile_options(--gcc-install-dir=${CHORDFS_GCC_DIR})
+  add_link_options(--gcc-install-dir=${CHORDFS_GCC_DIR})
+endif()
+
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "Debug, Release, RelWithDebInfo" FORCE)
 endif()
 set(CMAKE_CXX_FLAGS_RELEASE "-O2")
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1")
-set(CHORDFS_SANITIZE "" CACHE STRING "Sanitizers for the whole build, as -fsanitize takes them: address,undefined,fuzzer-no-link or thread")
+set(CHORDFS_SANITIZE "" CACHE STRING "Sanitizers for the whole build, as -fsanitize takes them: address,undefined or thread")
 
 # Each library or program is one translation unit, so that headers are parsed and templates compiled once for all its files.
 # With -DCMAKE_UNITY_BUILD=OFF an edit recompiles only the files that it touches.
@@ -76,7 +94,7 @@ if(CHORDFS_TESTS)
   target_compile_options(chordfs_options INTERFACE -Werror)
   target_compile_definitions(chordfs_options INTERFACE CHORDFS_PLANTED_DEFECTS)
 else()
-  # Packaged programs must not depend on where they were built. Test builds keep whole paths, which gcov needs.
+  # Packaged programs must not depend on where they were built. Test builds keep whole paths, which llvm-cov needs.
   target_compile_options(chordfs_options INTERFACE -ffile-prefix-map=${PROJECT_SOURCE_DIR}/= -ffile-prefix-map=${PROJECT_BINARY_DIR}/=)
 endif()
 
@@ -85,10 +103,10 @@ if(NOT CHORDFS_SANITIZE)
   # The assertions in the headers of Boost and Protocol Buffers are checked under sanitizers. CHECK does not depend on this.
   target_compile_definitions(chordfs_options INTERFACE NDEBUG)
 else()
-  target_compile_options(chordfs_options INTERFACE -fsanitize=${CHORDFS_SANITIZE} -fno-sanitize-recover=all -gline-tables-only)
+  target_compile_options(chordfs_options INTERFACE -fsanitize=${CHORDFS_SANITIZE} -fno-sanitize-recover=all -g1)
   target_link_options(chordfs_options INTERFACE -fsanitize=${CHORDFS_SANITIZE})
-  # -O1 halves the compile time of instrumented code, and the instruction selector of -O0 takes another sixth off.
-  target_compile_options(chordfs_options INTERFACE -O1 -mllvm=-fast-isel)
+  # Instrumented code compiles faster with -O1. GCC's optimizer warns of paths that only the instrumentation has made.
+  target_compile_options(chordfs_options INTERFACE -O1 -Wno-error)
   if(CHORDFS_SANITIZE MATCHES "undefined")
     # AddressSanitizer reports the use of a null or out-of-bounds pointer as well.
     target_compile_options(chordfs_options INTERFACE -fno-sanitize=null,vptr,object-size)

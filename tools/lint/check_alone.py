@@ -16,11 +16,11 @@ import json
 import os
 import pathlib
 import re
-import shlex
 import subprocess
 import sys
 import tempfile
 
+from compile_flags import flags_of
 from history import text_of
 
 # A precompiled header must agree with all its users on this option, which has no effect outside submodules.
@@ -37,15 +37,6 @@ PRECOMPILED_FOR_TESTS = ["gmock/gmock.h"]
 WITHOUT_PRAGMA_ONCE = "#include <boost/config.hpp>\n#undef BOOST_HAS_PRAGMA_ONCE\n"
 # The file of an error, and those that lead to it by an include or an instantiation.
 PLACE = r"^(?:In file included from )?(/[^:\n]+):\d+:(?:$|\d+: (?:error|note: in instantiation))"
-
-
-def flags_of(commands: list[str]) -> list[str]:
-    """Returns the definitions and include paths of all targets together, so that they can share precompiled headers."""
-    flags = []
-    for command in commands:
-        words = shlex.split(command.replace("-isystem ", "-isystem"))
-        flags += [word for word in words if re.match("-(D|I|isystem|std=)", word)]
-    return list(dict.fromkeys(flags))
 
 
 def sources_of(unit: str) -> list[str]:

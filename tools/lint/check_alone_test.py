@@ -34,7 +34,7 @@ class Alone(ScratchRepository):
         top = os.getcwd()
         unit = f"{top}/build/app.dir/Unity/unit.cxx"
         self.write(unit, "".join(f'#include "{top}/proto/{name}.cc"\n' for name in SOURCES))
-        self.write("build/compile_commands.json", json.dumps([{"file": unit, "command": f"clang++ -std=c++23 -I{top}"}]))
+        self.write("build/compile_commands.json", json.dumps([{"file": unit, "command": f"c++ -std=c++23 -I{top}"}]))
         with mock.patch.multiple(check_alone, PRECOMPILED=[], PRECOMPILED_FOR_TESTS=[]), \
                 contextlib.redirect_stdout(io.StringIO()) as printed:
             self.assertEqual(1, check_alone.main(f"{top}/build", ["/"]))

@@ -14,13 +14,13 @@ import json
 import os
 import pathlib
 import re
-import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
 
 import history
+from compile_flags import flags_of
 from history import text_of
 
 BASE = "d29bb0b"
@@ -32,19 +32,6 @@ SECONDS_PER_KIB = 0.4
 PRECOMPILED = "tools/cmake/precompiled.h"
 # In a line that begins a definition: constants, a type, or a function.
 PRIVATE_NAME = r"(?<= )k[A-Z]\w*(?= =|\{|\(|\[)|(?:(?<=class )|(?<=struct ))\w+|(?<=[\w>&*] )[a-z]\w*(?=\()"
-
-
-def flags_of(build):
-    """What the build defines, and where it looks for headers, whichever target needs it."""
-    flags = {}
-    for entry in json.loads(pathlib.Path(build, "compile_commands.json").read_text(encoding="utf-8")):
-        words = shlex.split(entry["command"])
-        for word, after in zip(words, words[1:] + [""]):
-            if word == "-isystem":
-                flags[(word, after)] = None
-            elif re.match(r"-(D|I|std=)", word):
-                flags[(word,)] = None
-    return [word for words in flags for word in words]
 
 
 @functools.cache
@@ -165,7 +152,7 @@ def main(build, recent):
                   f"{len(new) - len(changed)} others are left to the deep tier (lint_tidy_all)")
     except history.NoHistory:
         return history.skip(BASE)
-    flags = flags_of(build)
+    flags = flags_of([entry["command"] for entry in json.loads(text_of(f"{build}/compile_commands.json"))])
     # The largest units start first, so that the small ones even out the load at the end. The entry for recent files
     # reserves only one processor in ctest.
     parts = sorted(units(paths), key=estimated_seconds, reverse=True)

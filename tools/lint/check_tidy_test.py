@@ -23,7 +23,7 @@ class Tidy(ScratchRepository):
         super().setUp()
         shutil.copy(RULES, ".clang-tidy")
         self.write(check_tidy.PRECOMPILED, "")
-        self.write("compile_commands.json", json.dumps([{"command": f"clang++ -I{os.getcwd()}"}]))
+        self.write("compile_commands.json", json.dumps([{"command": f"c++ -I{os.getcwd()}"}]))
 
     def expect(self, code, pattern, base="HEAD", recent=False):
         with mock.patch.object(check_tidy, "BASE", base), contextlib.redirect_stdout(io.StringIO()) as printed:

@@ -1,45 +1,38 @@
 #!/usr/bin/env bash
-# Many seeds of a scenario, with the fastest simulator that this machine can build: the compiler is told by a first run what is
-# hot (half as much CPU a seed as the ordinary build). Prints what broke as it breaks, and in the end the sums of all counts.
+# Runs many seeds of a scenario. Prints what broke as it breaks, and in the end the sums of all counts.
 #
 #   tools/sim/sweep.sh [--lines] [SCENARIO [FIRST [LAST]]]   default: swarm 1 10000. Ctrl-C ends it; what was run is summed up
 #
 # A sweep of the swarm also fails if it has never reached one of the coverage points (REACHED in the code).
-# --lines builds for llvm-cov instead of for speed, and reports the line coverage of the filesystem and of replication.
-# CHORDFS_JOBS: how many at once (default: one a processor). Builds in build-sweep/ of the checkout; at the lowest priority.
+# --lines builds with Clang for llvm-cov, and reports the line coverage of the filesystem and of replication.
+# CHORDFS_JOBS: how many at once (default: one a processor). It writes to build-sweep/, and runs at the lowest priority.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-kind=fast
+kind=plain
 [ "${1-}" != --lines ] || { kind=lines; shift; }
 scenario=${1:-swarm} first=${2:-1} last=${3:-10000}
 jobs=${CHORDFS_JOBS:-$(nproc)}
 portion=40
 dir=$PWD/build-sweep
 out=$dir/$scenario
-sim=$dir/$kind/bin/chordfs-sim
 renice -n 19 $$ >/dev/null
 [ ! -w /proc/self/autogroup ] || echo 19 >/proc/self/autogroup
 
-build() {  # build FOLDER COMPILER-OPTIONS [LINKER-OPTIONS]
-  cmake -S . -B "$dir/$1" -G Ninja -DCHORDFS_TESTS=ON -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS="-march=native $2" \
-    -DCMAKE_EXE_LINKER_FLAGS="${3-}" >/dev/null
-  ninja -C "$dir/$1" -j "$jobs" bin/chordfs-sim | tail -n 1
-}
-
 packaging/install-build-deps.sh
 if [ $kind = lines ]; then
-  build lines "-fprofile-instr-generate -fcoverage-mapping"
+  build=$dir/lines
+  options=(-DCMAKE_CXX_COMPILER=clang++-22 -DCMAKE_CXX_FLAGS='-fprofile-instr-generate -fcoverage-mapping')
   rm -rf "$dir/counts"
   export LLVM_PROFILE_FILE=$dir/counts/%${jobs}m
 else
-  if [ ! -e "$dir/profile" ]; then
-    build first "-fprofile-generate=$dir/raw"
-    "$dir/first/bin/chordfs-sim" run "$scenario" --seed 101 --seeds 30 | tail -n 1
-    llvm-profdata-19 merge -o "$dir/profile" "$dir/raw"
-  fi
-  build fast "-flto=thin -fprofile-use=$dir/profile -Wno-profile-instr-unprofiled -Wno-profile-instr-out-of-date -Wno-backend-plugin" \
-    "-fuse-ld=lld -Wl,--thinlto-cache-dir=$dir/lto"
+  build=$PWD/build-test
+  options=()
 fi
+cmake -S . -B "$build" -G Ninja -DCHORDFS_TESTS=ON "${options[@]}" >/dev/null
+ninja -C "$build" -j "$jobs" chordfs-sim | tail -n 1
+# A build during the sweep must not replace the simulator.
+sim=$dir/chordfs-sim-$kind
+install -D "$build/bin/chordfs-sim" "$sim"
 
 sum_up() {
   echo "$(cat "$out"/* | grep -c ": held") held, $(cat "$out"/* | grep -c ": BROKEN") broken, of seeds $first to $last of $scenario"
@@ -47,12 +40,12 @@ sum_up() {
     END { for (n in sum) printf "%15d %s\n", sum[n], n }' | sort -k 2
 }
 report_lines() {
-  llvm-profdata-19 merge -o "$dir/lines.profile" "$dir/counts"
+  llvm-profdata-22 merge -o "$dir/lines.profile" "$dir/counts"
   for folder in fuse/fs proto/tree daemon/arc daemon/node; do
-    llvm-cov-19 report "$sim" -instr-profile "$dir/lines.profile" "$PWD/$folder" |
+    llvm-cov-22 report "$sim" -instr-profile "$dir/lines.profile" "$PWD/$folder" |
       awk -v folder=$folder '$1 == "TOTAL" { print folder ": " $10 " of " $8 " lines" }'
   done
-  echo "each line: llvm-cov-19 show $sim -instr-profile $dir/lines.profile FILE"
+  echo "each line: llvm-cov-22 show $sim -instr-profile $dir/lines.profile FILE"
 }
 reached_every_point() {
   cat "$out"/* | awk '/^reached / { count = $2; sub(/^[^:]*: /, ""); sum[$0] += count }

@@ -37,7 +37,7 @@ deny=yes
 if grep -q 'mprotect(.*PROT_EXEC' "$work/calls"; then deny=no; fi
 grep -qx "MemoryDenyWriteExecute=$deny" "$work/deb/usr/lib/systemd/system/chordfs-node.service" ||
   fail "the node's unit needs MemoryDenyWriteExecute=$deny"
-for name in rocksdb libisal fuse3 gcc-12 libc6 libgrpc29; do
+for name in rocksdb libisal fuse3 gcc libc6 libgrpc29; do
   [ -s "$work/image/usr/local/share/doc/chordfs/licenses/$name.txt" ] || fail "the licence of $name is missing"
 done
 gunzip "$work"/deb/usr/share/man/man1/*
