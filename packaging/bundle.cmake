@@ -24,16 +24,17 @@ if(SYSROOT)
 else()
   file(GET_RUNTIME_DEPENDENCIES RESOLVED_DEPENDENCIES_VAR bundled EXECUTABLES ${programs} PRE_EXCLUDE_REGEXES "${from_system}")
 endif()
-foreach(library IN LISTS bundled)
+# The C++ library must be the compiler's, although the loader may find Debian's first.
+list(FILTER bundled EXCLUDE REGEX "/libstdc\\+\\+\\.so")
+foreach(library IN LISTS bundled LIBSTDCXX)
   get_filename_component(name ${library} NAME)
   file(REAL_PATH ${library} file)
   file(INSTALL ${file} DESTINATION ${CMAKE_INSTALL_PREFIX}/lib/chordfs RENAME ${name}
     FILE_PERMISSIONS OWNER_READ OWNER_WRITE GROUP_READ WORLD_READ TYPE FILE)
 endforeach()
 
-# The C++ library is the compiler's and not Debian's. It may come with 20 MB of debug information.
+# The compiler's C++ library may come with 20 MB of debug information.
 execute_process(COMMAND ${STRIP} --strip-unneeded ${prefix}/lib/chordfs/libstdc++.so.6 COMMAND_ERROR_IS_FATAL ANY)
-list(FILTER bundled EXCLUDE REGEX "/libstdc\\+\\+\\.so")
 
 # dpkg may know a file under /lib or under /usr/lib, so the patterns name only its last directory. Two libraries are headers.
 set(patterns ${bundled} ${ARCHIVES} /usr/include/CLI/CLI.hpp /usr/include/toml++/toml.h)
