@@ -34,6 +34,10 @@ install(SCRIPT man.cmake)
 if(NOT CHORDFS_SYSTEM_LIBRARIES)
   # The folder does not exist in the build tree, so programs there, and copies of them, load the system's libraries. Unlike
   # DT_RPATH, DT_RUNPATH does not apply to what the system's libraries load in turn.
+  if(TARGET chordfs-csi)
+    # build-image.sh puts the driver beside the programs.
+    list(APPEND programs chordfs-csi)
+  endif()
   set_target_properties(${programs} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/chordfs" BUILD_WITH_INSTALL_RPATH ON)
   set_property(TARGET ${programs} APPEND PROPERTY LINK_OPTIONS LINKER:--enable-new-dtags)
   get_property(archives GLOBAL PROPERTY CHORDFS_ARCHIVES)
