@@ -87,8 +87,8 @@ awaitable<void> leave_source(Site& site, const wire::RingSettings& settings, Com
   bool are_released = command != Command::rm && record.ending() != wire::Mirror::REMOVED;
   ended.keys = co_await site.primaries.connect(record, [&](RingClient& source) -> awaitable<Result<void>> {
     if (!are_released) {
-      CO_TRY(const auto settings, co_await read_settings(source));
-      CO_TRY_VOID(co_await release_holds(source, settings, record));
+      CO_TRY(const auto source_settings, co_await read_settings(source));
+      CO_TRY_VOID(co_await release_holds(source, source_settings, record));
     }
     are_released = true;
     co_return shares_key ? key_in_use : co_await retire_keys(source, record);

@@ -141,7 +141,8 @@ awaitable<Result<Quotas::Charge>> Quotas::charge_bytes(std::shared_ptr<InodeStat
   // The write itself reports an offset that is too large.
   if (bytes == 0 || from > kFileBytesMax || bytes > kFileBytesMax - from) co_return Charge();
   const auto kind = offset ? Replacement::Kind::write : Replacement::Kind::append;
-  co_return co_await charge_change(std::move(file), {.range = {from, from + bytes}, .kind = kind});
+  const RangeSet::Range range{from, from + bytes};
+  co_return co_await charge_change(std::move(file), {.range = range, .filled = {range}, .kind = kind});
 }
 
 awaitable<Result<Quotas::Charge>> Quotas::charge_copy(std::shared_ptr<InodeState> file, RangeSet::Range range,

@@ -30,7 +30,7 @@ inline constexpr Duration kQuotaWaitMax = 25s;
 struct Replacement {
   RangeSet::Range range;
   /// These parts of the range count afterwards, and the rest becomes a hole. Preallocated bytes count in any case.
-  std::vector<RangeSet::Range> filled = {range};
+  std::vector<RangeSet::Range> filled;
   enum class Kind { write, append, other } kind = Kind::other;
 };
 

@@ -22,7 +22,7 @@ awaitable<HolderMappings::Writable> HolderMappings::mappings_of_last(const Inode
   if ((inode.write_handles == 0 || inode.shown_size() == 0) && !has_other_writers(locked)) co_return Writable();
   const auto holders = holders_.find(locked);
   if (!find_ || holders == holders_.end() || holders->second.empty()) co_return Writable{.locked_file = true};
-  const auto last = std::ranges::max_element(holders->second, {}, [](const auto& holder) { return holder.second; });
+  const auto last = std::ranges::max_element(holders->second, {}, [](const auto& entry) { return entry.second; });
   std::vector<std::uint32_t> processes(1, last->first);
   const auto find = find_;
   auto mapped = co_await find(std::move(processes), holder == Holder::waiting ? locked : 0);

@@ -1,0 +1,145 @@
+#!/usr/bin/env python3
+"""This check rejects the expressions with co_await that GCC 16 miscompiles.
+
+    check_awaits.py ROOT [PATH...]      PATH: only the files below it
+
+GCC moves every temporary and every co_await of such an expression in front of it, even out of an operand of ?:, && or ||
+that must not be evaluated. So `co_return done ? ok : co_await erase()` always erases. The temporaries in the range of a
+`for` leak if its co_await throws. In both cases a statement of its own is the remedy.
+
+Two forms are compiled correctly, as tests/proto/base/await_test.cc shows: operands that are only names and literals,
+and the condition of an `if` or a loop that ends with `&& co_await` or `|| co_await`.
+"""
+
+import dataclasses
+import pathlib
+import re
+import sys
+from collections.abc import Iterator
+
+TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\])*"|\d[\w.']*|'(?:\\.|[^'\\])+'"""
+                   r"|\w+|&&|\|\||::|->|[=!<>]=|<<|\+\+|--|\S", re.S)
+CLOSING = {"(": ")", "[": "]", "{": "}"}
+CONDITIONALS = ("?", "&&", "||")
+HEADS = ("if", "while", "for", "switch")
+# To evaluate these tokens needlessly does no harm: they call nothing and follow no pointer.
+HARMLESS = re.compile(r"""(?!co_await$)\w+|\d.*|["'].*|\.|::|[=!<>]=|[<>!+?:|-]|&&|\|\|""", re.S)
+
+
+@dataclasses.dataclass
+class Token:
+    """A token, or an opening bracket with all that it encloses."""
+    text: str
+    line: int
+    inside: list["Token"] = dataclasses.field(default_factory=list)
+
+    def is_block(self) -> bool:
+        return self.text == "{" and any(token.text in (";", *HEADS) or token.is_block() for token in self.inside)
+
+
+def parse(source: str) -> list[Token]:
+    open_brackets = [Token("", 0)]
+    line, position = 1, 0
+    for match in TOKEN.finditer(source):
+        line += source.count("\n", position, match.start())
+        position, text = match.start(), match.group()
+        if text == CLOSING.get(open_brackets[-1].text):
+            open_brackets.pop()
+        elif not text.startswith(("//", "/*")):
+            open_brackets[-1].inside.append(token := Token(text, line))
+            if text in CLOSING:
+                open_brackets.append(token)
+    return open_brackets[0].inside
+
+
+def flat(tokens: list[Token]) -> Iterator[Token]:
+    """Yields the tokens of an expression, without the bodies of its lambdas."""
+    for token in tokens:
+        yield token
+        if not token.is_block():
+            yield from flat(token.inside)
+
+
+def awaits(tokens: list[Token]) -> bool:
+    return any(token.text == "co_await" for token in flat(tokens))
+
+
+def split(tokens: list[Token], *separators: str) -> list[list[Token]]:
+    parts: list[list[Token]] = [[]]
+    for token in tokens:
+        if token.text in separators:
+            parts.append([])
+        else:
+            parts[-1].append(token)
+    return parts
+
+
+def is_harmless(tokens: list[Token]) -> bool:
+    return all(HARMLESS.fullmatch(token.text) or (token.text == "(" and before in ("", "!", ":", *CONDITIONALS)
+                                                  and is_harmless(token.inside))
+               for before, token in zip(["", *(token.text for token in tokens)], tokens))
+
+
+def has_conditional_operand(tokens: list[Token]) -> bool:
+    """Whether anything but names and literals follows a conditional operator, at any depth."""
+    for part in split(tokens, ","):
+        # `auto&&` declares a reference.
+        first = next((at for at, token in enumerate(part) if token.text in CONDITIONALS and part[at - 1].text != "auto"), None)
+        if first is not None and not is_harmless(part[first + 1:]):
+            return True
+    return any(not token.is_block() and has_conditional_operand(token.inside) for token in tokens)
+
+
+def is_wrong_condition(tokens: list[Token]) -> bool:
+    operators = {token.text for token in tokens} & {*CONDITIONALS, "="}
+    if operators in ({"&&"}, {"||"}):
+        *first, last = split(tokens, *operators)
+        if not any(map(awaits, first)):
+            tokens = last
+    return awaits(tokens) and has_conditional_operand(tokens)
+
+
+def problems_in_head(keyword: str, head: Token) -> Iterator[tuple[int, str]]:
+    parts = split(head.inside, ";")
+    condition = parts.pop(1 if keyword == "for" and len(parts) == 3 else -1)
+    is_range = keyword == "for" and len(parts) < 2
+    if is_range and awaits(condition):
+        yield head.line, "co_await in the range of a for: give its result a name first"
+    elif is_wrong_condition(condition) or any(awaits(part) and has_conditional_operand(part) for part in parts):
+        yield head.line, "?:, && or || beside co_await: use a statement of its own"
+
+
+def problems_in(block: list[Token]) -> Iterator[tuple[int, str]]:
+    statement: list[Token] = []
+    for token in block:
+        if token.text == "(" and statement and statement[-1].text in HEADS:
+            yield from problems_in_head(statement[-1].text, token)
+            statement = []
+        elif token.text == ";":
+            if awaits(statement) and has_conditional_operand(statement):
+                yield statement[0].line, "?:, && or || beside co_await: use a statement of its own"
+            statement = []
+        elif statement or not token.is_block():
+            statement.append(token)
+        for inner in flat([token]):
+            if inner.is_block():
+                yield from problems_in(inner.inside)
+
+
+def main(root: pathlib.Path, below: list[str]) -> int:
+    paths = sorted(path for top in ("proto", "daemon", "fuse", "tools", "tests") for suffix in ("h", "cc")
+                   for path in root.glob(f"{top}/**/*.{suffix}") if str(path.relative_to(root)).startswith(tuple(below)))
+    found = 0
+    for path in paths:
+        if "co_await" in (source := path.read_text(encoding="utf-8")):
+            for line, problem in problems_in(parse(source)):
+                print(f"{path.relative_to(root)}:{line}: {problem}")
+                found += 1
+    print(f"check_awaits: {found} problems in {len(paths)} files")
+    return 1 if found or not paths else 0
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2:
+        sys.exit(__doc__)
+    sys.exit(main(pathlib.Path(sys.argv[1]), sys.argv[2:] or [""]))
