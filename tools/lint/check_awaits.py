@@ -22,8 +22,8 @@ TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\])*"|\d
 CLOSING = {"(": ")", "[": "]", "{": "}"}
 CONDITIONALS = ("?", "&&", "||")
 HEADS = ("if", "while", "for", "switch")
-# To evaluate these tokens needlessly does no harm: they call nothing and follow no pointer.
-HARMLESS = re.compile(r"""(?!co_await$)\w+|\d.*|["'].*|\.|::|[=!<>]=|[<>!+?:|-]|&&|\|\|""", re.S)
+# To evaluate these tokens needlessly does no harm: they call nothing and follow no pointer. `<` may open a template's arguments.
+HARMLESS = re.compile(r"""(?!co_await$)\w+|\d.*|["'].*|\.|::|[=!<>]=|[>!+?:|-]|&&|\|\|""", re.S)
 
 
 @dataclasses.dataclass

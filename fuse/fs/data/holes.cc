@@ -27,8 +27,8 @@ awaitable<Result<void>> Holes::allocate(std::shared_ptr<InodeState> inode, std::
     co_return Error{Errc::file_too_large, "the range ends beyond 2^63 bytes"};
   const Purpose purpose{.call = call, .epoch = core_.errors.epoch()};
   CO_TRY_VOID(co_await writes_.commit(inode));
-  Replacement change{{offset, offset + length}};
-  if (how == Allocate::hole) change.filled.clear();
+  Replacement change{.range = {offset, offset + length}};
+  if (how != Allocate::hole) change.filled = {change.range};
   CO_TRY_VOID(co_await check_free_space(inode, change));
   CO_TRY(const auto charge, co_await quotas_.charge_change(inode, std::move(change)));
   // No commit may run meanwhile: it could put what was written before back into the hole.

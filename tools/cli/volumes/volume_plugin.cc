@@ -93,7 +93,7 @@ Result<UnixSockets::acceptor> listen_for_engines(boost::asio::io_context& io, co
   std::filesystem::create_directories(std::filesystem::absolute(path).parent_path());
   const UnixSockets::endpoint address(path.string());
   boost::system::error_code nobody;
-  if (UnixSockets::socket(io).connect(address, nobody); !nobody)
+  if (UnixSockets::socket{io}.connect(address, nobody); !nobody)
     return {Errc::busy, printable(path.string()) + ": another plugin is already listening on this socket"};
   if (std::filesystem::is_socket(path)) std::filesystem::remove(path);
   // Whoever can connect can remove all volumes, so the socket is for the plugin's user alone.
