@@ -253,7 +253,7 @@ awaitable<Result<void>> Node::enter_ring(const Belongs& identity, std::function<
   CO_TRY_VOID(co_await level_.adopt(ring_->level()));
   make_layers();
   CO_TRY_VOID(co_await look_at_boot(identity));
-  CO_TRY_VOID(co_await (config_.join.empty() ? arcs_->create(map_) : arcs_->recover(map_)));
+  CO_TRY_VOID(config_.join.empty() ? co_await arcs_->create(map_) : co_await arcs_->recover(map_));
   arcs_->start();
   // Last, so that a start that failed half-way is a new node again next time.
   co_return co_await save_ring();

@@ -204,7 +204,8 @@ awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted, Rou
     ++tried;
     const bool may_hedge =
         (request.header.has_get_block() || request.payload.size() >= kReferredBytesMin) && i + 1 < route.nodes.size();
-    auto reply = co_await (may_hedge ? call_hedged(holder, peer_at(i + 1), request) : call_holder(holder, request));
+    auto reply =
+        may_hedge ? co_await call_hedged(holder, peer_at(i + 1), request) : co_await call_holder(holder, request);
     if (reply || is_verdict(reply.code())) co_return reply;
     if (reply.code() != Errc::unreachable && !is_avoided(holder)) break;
     REACHED("block request tries the next holder");
@@ -312,8 +313,8 @@ awaitable<Result<BlockClient::Checked>> BlockClient::read_fragments(wire::GetBlo
     crcs[i] = part.crc;
     co_return Result<void>();
   };
-  CO_TRY_VOID(co_await (holders.size() == 1 ? read_one(0)
-                                            : at_once(router_.runtime(), holders.size(), holders.size(), read_one)));
+  CO_TRY_VOID(holders.size() == 1 ? co_await read_one(0)
+                                  : co_await at_once(router_.runtime(), holders.size(), holders.size(), read_one));
   Checked all{.bytes = concatenated(runs), .crc = crcs.front(), .is_foreign = is_foreign};
   for (std::size_t i = 1; i < runs.size(); ++i) all.crc = Crc32cJoiner(runs[i].size()).join(all.crc, crcs[i]);
   co_return all;

@@ -44,8 +44,8 @@ awaitable<Result<wire::QueryAnswer>> SessionClient::look(ArcNumber arc, wire::Qu
   ask.set_leased(leases && lease_stamp(arc) != 0);
   *ask.mutable_query() = std::move(query);
   const auto asked = runtime_.now();
-  CO_TRY(auto reply,
-         co_await (verifies() ? call_verified(arc, std::move(request)) : router_.call_arc(arc, std::move(request))));
+  CO_TRY(auto reply, verifies() ? co_await call_verified(arc, std::move(request))
+                                : co_await router_.call_arc(arc, std::move(request)));
   auto& answer = *reply.header.mutable_query();
   if (leases) stamp(arc, session, asked, answer);
   co_return std::move(answer);

@@ -66,7 +66,7 @@ awaitable<Result<void>> BlockProbe::probe(const Block& block) {
     CO_TRY(auto table, co_await fetch_table(client_, id));
     tables_.try_emplace(id, std::move(table));
   }
-  CO_TRY(const auto answers, co_await (tables_.at(id) ? ask_holders(block, arc) : ask_leader(block, arc)));
+  CO_TRY(const auto answers, tables_.at(id) ? co_await ask_holders(block, arc) : co_await ask_leader(block, arc));
   bool is_gone = false;
   if (!answers.is_readable || damaged_.contains(block.id())) {
     CO_TRY(is_gone, co_await is_lost(block));

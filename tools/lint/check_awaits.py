@@ -7,8 +7,12 @@ GCC moves every temporary and every co_await of such an expression in front of i
 that must not be evaluated. So `co_return done ? ok : co_await erase()` always erases. The temporaries in the range of a
 `for` leak if its co_await throws. In both cases a statement of its own is the remedy.
 
-Two forms are compiled correctly, as tests/proto/base/await_test.cc shows: operands that are only names and literals,
-and the condition of an `if` or a loop that ends with `&& co_await` or `|| co_await`.
+These forms are allowed, and tests/proto/base/await_test.cc shows that the compiler gets them right:
+
+    if (a && co_await b)                 also with ||, but not in the condition of a loop
+    const bool x = a && co_await b;
+    auto x = a ? co_await b : c;         also as the expression of CO_TRY and CO_TRY_VOID
+    co_await f(a ? b : 0);               if the operands are only names and literals
 """
 
 import dataclasses
@@ -24,6 +28,8 @@ CONDITIONALS = ("?", "&&", "||")
 HEADS = ("if", "while", "for", "switch")
 # To evaluate these tokens needlessly does no harm: they call nothing and follow no pointer. `<` may open a template's arguments.
 HARMLESS = re.compile(r"""(?!co_await$)\w+|\d.*|["'].*|\.|::|[=!<>]=|[>!+?:|-]|&&|\|\|""", re.S)
+OPERAND = "GCC miscompiles this ?:, && or || beside co_await: use a statement of its own"
+RANGE = "GCC miscompiles co_await in the range of a for: give its result a name first"
 
 
 @dataclasses.dataclass
@@ -90,37 +96,63 @@ def has_conditional_operand(tokens: list[Token]) -> bool:
     return any(not token.is_block() and has_conditional_operand(token.inside) for token in tokens)
 
 
+def is_wrong(tokens: list[Token]) -> bool:
+    return awaits(tokens) and has_conditional_operand(tokens)
+
+
 def is_wrong_condition(tokens: list[Token]) -> bool:
+    """This is for the condition of an `if`, and for an initializer."""
     operators = {token.text for token in tokens} & {*CONDITIONALS, "="}
     if operators in ({"&&"}, {"||"}):
         *first, last = split(tokens, *operators)
         if not any(map(awaits, first)):
-            tokens = last
-    return awaits(tokens) and has_conditional_operand(tokens)
+            return is_wrong(last)
+    return is_wrong(tokens)
 
 
-def problems_in_head(keyword: str, head: Token) -> Iterator[tuple[int, str]]:
-    parts = split(head.inside, ";")
-    condition = parts.pop(1 if keyword == "for" and len(parts) == 3 else -1)
-    is_range = keyword == "for" and len(parts) < 2
-    if is_range and awaits(condition):
-        yield head.line, "co_await in the range of a for: give its result a name first"
-    elif is_wrong_condition(condition) or any(awaits(part) and has_conditional_operand(part) for part in parts):
-        yield head.line, "?:, && or || beside co_await: use a statement of its own"
+def is_wrong_initializer(tokens: list[Token]) -> bool:
+    condition, *branches = split(tokens, "?", ":")
+    if len(branches) == 2 and not awaits(condition):
+        return awaits(tokens) and any(map(has_conditional_operand, branches))
+    return is_wrong_condition(tokens)
+
+
+def is_wrong_statement(tokens: list[Token]) -> bool:
+    if tokens and tokens[0].text == "else":
+        tokens = tokens[1:]
+    words = [token.text for token in tokens]
+    if words == ["CO_TRY_VOID", "("]:
+        return is_wrong_initializer(tokens[1].inside)
+    if words == ["CO_TRY", "("]:
+        return is_wrong_initializer(tokens[1].inside[len(split(tokens[1].inside, ",")[0]) + 1:])
+    if re.match(r"(const )?(auto|bool) \w+ = ", " ".join(words)):
+        return is_wrong_initializer(tokens[words.index("=") + 1:])
+    return is_wrong(tokens)
+
+
+def problem_in_head(keyword: str, head: Token) -> str | None:
+    *before, last = split(head.inside, ";")
+    if keyword == "for" and len(before) < 2 and awaits(last):
+        return RANGE
+    wrong = is_wrong_condition(last) if keyword == "if" else is_wrong(last)
+    return OPERAND if wrong or any(map(is_wrong_statement, before)) else None
 
 
 def problems_in(block: list[Token]) -> Iterator[tuple[int, str]]:
     statement: list[Token] = []
     for token in block:
         if token.text == "(" and statement and statement[-1].text in HEADS:
-            yield from problems_in_head(statement[-1].text, token)
+            if problem := problem_in_head(statement[-1].text, token):
+                yield token.line, problem
             statement = []
         elif token.text == ";":
-            if awaits(statement) and has_conditional_operand(statement):
-                yield statement[0].line, "?:, && or || beside co_await: use a statement of its own"
+            if is_wrong_statement(statement):
+                yield statement[0].line, OPERAND
             statement = []
-        elif statement or not token.is_block():
+        elif not token.is_block() or (statement and statement[-1].text not in ("else", "try", "do")):
             statement.append(token)
+        else:
+            statement = []
         for inner in flat([token]):
             if inner.is_block():
                 yield from problems_in(inner.inside)

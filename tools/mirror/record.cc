@@ -111,7 +111,8 @@ awaitable<Result<bool>> still_exists(Client& client, wire::Snapshot snapshot) {
 
 awaitable<Result<bool>> is_usable_base(Client& client, wire::Snapshot snapshot) {
   CO_TRY(const auto epoch, co_await recovery_epoch(client));
-  co_return epoch_of_cut(snapshot.cut()) < epoch ? false : co_await still_exists(client, std::move(snapshot));
+  if (epoch_of_cut(snapshot.cut()) < epoch) co_return false;
+  co_return co_await still_exists(client, std::move(snapshot));
 }
 
 awaitable<Result<void>> set_read_only(Site& site, Ino dir, bool is_read_only) {
@@ -149,7 +150,8 @@ awaitable<Result<bool>> lies_within(Client& client, Ino dir, Ino top) {
 /// Returns true if one directory is the other, or lies below it.
 awaitable<Result<bool>> overlap(Client& client, Ino one, Ino other) {
   CO_TRY(const bool is_below, co_await lies_within(client, one, other));
-  co_return is_below ? true : co_await lies_within(client, other, one);
+  if (is_below) co_return true;
+  co_return co_await lies_within(client, other, one);
 }
 }  // namespace
 

@@ -91,7 +91,8 @@ awaitable<void> leave_source(Site& site, const wire::RingSettings& settings, Com
       CO_TRY_VOID(co_await release_holds(source, source_settings, record));
     }
     are_released = true;
-    co_return shares_key ? key_in_use : co_await retire_keys(source, record);
+    if (shares_key) co_return key_in_use;
+    co_return co_await retire_keys(source, record);
   });
   if (!are_released) ended.holds = ended.keys;
   if (!shares_key) site.primaries.delete_key(record);
@@ -222,7 +223,8 @@ awaitable<Result<Ended>> remove(Site& site, Worker& worker, Ino dir, Force force
   if (state_of(settings, dir) == State::secondary)
     CO_TRY_VOID(co_await run_last(site, worker, dir, Command::rm, [&]() -> awaitable<Result<void>> {
       // An incomplete first copy may be all that is left of the primary.
-      co_return force == Force::no&& has_commit(worker.record()) ? co_await worker.roll_back() : Result<void>();
+      if (force == Force::no && has_commit(worker.record())) co_return co_await worker.roll_back();
+      co_return Result<void>();
     }));
   CO_TRY(auto ended, co_await make_writable(site, dir, Command::rm));
   if (const auto& record = ended.record; !has_commit(record) && is_removable(record, record.base()))

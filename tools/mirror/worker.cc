@@ -237,7 +237,7 @@ awaitable<Result<void>> Worker::sync(RingClient& source, SyncOptions options) {
   if (!record_.has_next() && has_broken_source(record_)) CO_TRY_VOID(co_await update(forget_source_snapshot));
   // A shorter history may be what makes room for the round.
   if (record_.has_next()) CO_TRY_VOID(co_await prune_history());
-  CO_TRY_VOID(co_await (record_.has_next() ? finish_round(source) : roll_back()));
+  CO_TRY_VOID(record_.has_next() ? co_await finish_round(source) : co_await roll_back());
   const auto next = co_await take_source_snapshot(source);
   if (!next) co_return at_primary(record_, next.error());
   if (has_commit(record_) && epoch_of(*next) > epoch_of(record_.committed())) co_return recovered_meanwhile();

@@ -309,7 +309,8 @@ class ClassWalk {
 
   awaitable<Result<void>> before_copy(ClassNumber number) {
     if (full_[number]) co_return Error{Errc::disk_full, {}};
-    co_return request_.ignores_health ? Result<void>() : co_await gate_.admit_copy(number);
+    if (request_.ignores_health) co_return Result<void>();
+    co_return co_await gate_.admit_copy(number);
   }
 
   /// Returns the error if it concerns more than this file.

@@ -122,7 +122,8 @@ class RollBack {
   }
 
   awaitable<Result<void>> check_exclusive() const {
-    co_return target_.check_exclusive ? co_await target_.check_exclusive() : Result<void>();
+    if (target_.check_exclusive) co_return co_await target_.check_exclusive();
+    co_return Result<void>();
   }
 
   /// A quota of today that is to change must not stop the copying.
@@ -185,8 +186,8 @@ class RollBack {
     const auto beside = fmt::format(".chordfs-restore-{:016x}", files_.client().runtime().random());
     unfinished_->insert({dir, beside});
     const auto twin = plan_.links.find(then.ino());
-    CO_TRY(const auto made,
-           co_await (twin != plan_.links.end() ? files_.link(twin->second, dir, beside) : copy(then, {dir, beside})));
+    CO_TRY(const auto made, twin != plan_.links.end() ? co_await files_.link(twin->second, dir, beside)
+                                                      : co_await copy(then, {dir, beside}));
     CO_TRY_VOID(co_await check_exclusive());
     CO_TRY_VOID(co_await files_.rename(dir, beside, dir, file.name, Rename::plain, {}, 0, caller()));
     unfinished_->erase({dir, beside});

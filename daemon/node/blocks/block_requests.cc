@@ -387,9 +387,9 @@ awaitable<Result<void>> BlockService::check_parity(BlockName fragment, BlockPart
 awaitable<Result<Reply>> BlockService::scrub(wire::ScrubRequest request) {
   Reply reply;
   CO_TRY(*reply.header.mutable_scrub(),
-         co_await (request.quarantine()
-                       ? deleter_.review_quarantine(request.after())
-                       : scrubber_.scrub_some(request.after(), std::bind_front(&BlockService::check_parity, this))));
+         request.quarantine()
+             ? co_await deleter_.review_quarantine(request.after())
+             : co_await scrubber_.scrub_some(request.after(), std::bind_front(&BlockService::check_parity, this)));
   co_return reply;
 }
 

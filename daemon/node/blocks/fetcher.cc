@@ -160,7 +160,7 @@ awaitable<Result<void>> Fetcher::transfer(TablePtr table, const BlockShards& blo
     samples_.assign(1, {runtime_.now(), bytes_fetched_});
     last_fetched_ = runtime_.now();
   }
-  CO_TRY_VOID(co_await (converts ? convert(table, block, what) : fetch(table, block, what)));
+  CO_TRY_VOID(converts ? co_await convert(table, block, what) : co_await fetch(table, block, what));
   surveyor_.fetched(table->id, what.need, what.bytes);
   count(what.bytes);
   co_return Result<void>();

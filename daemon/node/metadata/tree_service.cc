@@ -248,9 +248,9 @@ awaitable<Result<Reply>> TreeService::change_when_free(ArcNumber arc, wire::Tran
     const auto error = tree::error_of(answer);
     if (error == Errc::being_written) {
       auto& written = *answer.mutable_written();
-      CO_TRY_VOID(co_await (is_from_journal(wanted.parts(0))
-                                ? wait_for_writer(arc, std::move(written), until)
-                                : queue_behind(arc, std::move(written), session, mode, ticket, until)));
+      CO_TRY_VOID(is_from_journal(wanted.parts(0))
+                      ? co_await wait_for_writer(arc, std::move(written), until)
+                      : co_await queue_behind(arc, std::move(written), session, mode, ticket, until));
     } else if (error != Errc::locked) {
       if (error == Errc::ok) locks_.applied(arc, session, wanted.parts(0));
       if (error == Errc::ok && locked != 0) leases_.note_locks_changed(session, locked);

@@ -79,7 +79,7 @@ class Trimmer::Round {
     unexamined.set_decided(is_sweep_ || !has_snapshots_ ? decided_ : std::min(decided_, usage.last_cut() - 1));
     if (usage.has_pins() || ends) CO_TRY_VOID(co_await examine(arc, std::move(unexamined), true));
     if (usage.has_pins())
-      CO_TRY_VOID(co_await (trimmer_.checked_.contains(arc) ? unpin(arc, removed_) : check_pins(arc)));
+      CO_TRY_VOID(trimmer_.checked_.contains(arc) ? co_await unpin(arc, removed_) : co_await check_pins(arc));
     trimmer_.checked_.insert(arc);
     co_return Result<void>();
   }

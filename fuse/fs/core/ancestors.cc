@@ -86,7 +86,8 @@ awaitable<Result<void>> Ancestors::check_writable(Ino ino) {
   if (!may_be_read_only()) co_return Result<void>();
   CO_TRY_VOID(co_await check_above(ino));
   const auto* known = known_.find(ino);
-  co_return known != nullptr && known->has_other_names ? co_await check_all_names(ino) : Result<void>();
+  if (known != nullptr && known->has_other_names) co_return co_await check_all_names(ino);
+  co_return Result<void>();
 }
 
 awaitable<Result<void>> Ancestors::check_writable(const wire::Attr& file) {
@@ -94,7 +95,8 @@ awaitable<Result<void>> Ancestors::check_writable(const wire::Attr& file) {
   const auto ino = file.ino();
   const bool has_other_names = file.nlink() > 1;
   CO_TRY_VOID(co_await check_above(file.parent()));
-  co_return has_other_names ? co_await check_all_names(ino) : Result<void>();
+  if (has_other_names) co_return co_await check_all_names(ino);
+  co_return Result<void>();
 }
 
 awaitable<Result<void>> Ancestors::check_all_names(Ino file) {

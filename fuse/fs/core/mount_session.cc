@@ -62,7 +62,8 @@ awaitable<Result<void>> MountSession::confirm_locks(std::shared_ptr<InodeState> 
   if (client_.runtime().now() < inode->locks.confirmed() + kSessionSureFor) co_return Result<void>();
   const auto present = number_;
   const auto sure = co_await client_.confirm_locks(client_.arc_of_ino(inode->ino));
-  co_return sure.code() == Errc::session_closed ? co_await replace(present) : sure;
+  if (sure.code() == Errc::session_closed) co_return co_await replace(present);
+  co_return sure;
 }
 
 void MountSession::locks_revoked(const wire::Revocations& revoked) {

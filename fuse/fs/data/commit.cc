@@ -28,8 +28,8 @@ awaitable<Result<void>> WriteBehind::commit(std::shared_ptr<InodeState> inode, A
   const auto at_first = inode->failures.mark();
   const auto since = core_.runtime().now();
   const auto last_change = inode->writing.last_change();
-  auto turn =
-      co_await (inode->committing.is_free() ? inode->committing.acquire() : queue_for_commit(core_.runtime(), *inode));
+  auto turn = inode->committing.is_free() ? co_await inode->committing.acquire()
+                                          : co_await queue_for_commit(core_.runtime(), *inode);
   // The commit before this one has done its work, and a stream of appends could hold it up for long.
   if (after == After::goes_on && unlock == nullptr && inode->writing.first_unsent() > last_change &&
       inode->appending.expects_rest(core_.runtime().now()))
@@ -109,7 +109,7 @@ awaitable<Result<void>> WriteBehind::send_files(const std::set<Ino>* files, Stuc
     if (!inode->writing.unsent().empty() && (!files || files->contains(ino))) unsent.push_back(inode);
   Result<void> all;
   const auto commit_one = [&](std::size_t i) -> awaitable<Result<void>> {
-    auto done = co_await (stuck != nullptr ? commit_unless_stuck(unsent[i], *stuck) : commit(unsent[i]));
+    auto done = stuck != nullptr ? co_await commit_unless_stuck(unsent[i], *stuck) : co_await commit(unsent[i]);
     if (!done && !unsent[i]->writing.unsent().empty()) all = std::move(done);
     co_return Result<void>();
   };

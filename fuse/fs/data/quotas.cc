@@ -237,7 +237,8 @@ awaitable<Result<Quotas::Charge>> Quotas::charge(std::vector<Ino> dirs, wire::Am
     for (const auto dir : dirs) accounts.push_back(account_of(dir));
     const auto lacking = std::ranges::find_if(accounts, [&](const auto& one) { return !has_room(*one, amount); });
     if (lacking == accounts.end()) co_return Charge(std::move(accounts), amount, file);
-    CO_TRY_VOID(co_await (need == Need::exact ? wait_for_room(*lacking, amount) : try_for_room(*lacking, amount)));
+    CO_TRY_VOID(need == Need::exact ? co_await wait_for_room(*lacking, amount)
+                                    : co_await try_for_room(*lacking, amount));
   }
 }
 

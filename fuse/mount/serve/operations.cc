@@ -366,7 +366,11 @@ awaitable<void> Operations::drop_recalled_pages(Ino ino) {
   co_await sizes_.wait_for_truncation(ino);
   // Mounts that wait for a lock cause recalls, which must not keep its holder's kernel from learning a smaller size.
   const auto file = files_.open_state(ino);
-  co_await (file && file->has_locks ? invalidator_.drop_pages_if_any(ino) : invalidator_.drop_pages(ino));
+  if (file && file->has_locks) {
+    co_await invalidator_.drop_pages_if_any(ino);
+  } else {
+    co_await invalidator_.drop_pages(ino);
+  }
 }
 
 awaitable<void> Operations::finish(Request request, Ino ino, Result<void> done) {

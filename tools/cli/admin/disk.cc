@@ -172,7 +172,8 @@ awaitable<Result<int>> adopt(RingClient& client, Endpoint node, DiskAsked asked,
       fmt::print(stderr, "Note: {} blocks are damaged, and are fetched from other nodes.\n",
                  after.missing() - before.blocks().missing());
   }
-  co_return as_json ? co_await list_disks(client, node, true, false) : kDone;
+  if (as_json) co_return co_await list_disks(client, node, true, false);
+  co_return kDone;
 }
 
 /// Says what the ring gives up with the space of a disk that still counts.

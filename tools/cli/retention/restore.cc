@@ -279,8 +279,8 @@ awaitable<Result<int>> restore(FileSystem& files, RestoreAsked asked, bool as_js
                                 at ? " that existed at that time" : "")};
   if (*chosen.first_is_directory && !asked.recursive) co_return needs_recursive(asked.path);
   const auto& top = *std::ranges::find_if(items, [&](const Item& item) { return chosen.has(item); });
-  CO_TRY(auto place, co_await (asked.to.empty() ? old_place(files, way.from, top, asked)
-                                                : resolve_target(files, asked.to, top.name)));
+  CO_TRY(auto place, asked.to.empty() ? co_await old_place(files, way.from, top, asked)
+                                      : co_await resolve_target(files, asked.to, top.name));
   Restorer restorer(files, reader, chosen, asked.dry_run);
   CO_TRY_VOID(co_await restorer.run(items, std::move(place)));
   co_return report(restorer, asked, chosen.moment, as_json);

@@ -245,7 +245,7 @@ class VolumeCreation {
     CO_TRY(const auto storage_class, co_await wanted_class());
     std::optional<wire::Snapshot> source;
     if (restored_ || cloned_) {
-      CO_TRY(source, co_await (restored_ ? begin_restore(is_repeat) : begin_clone(is_repeat)));
+      CO_TRY(source, restored_ ? co_await begin_restore(is_repeat) : co_await begin_clone(is_repeat));
     } else if (!is_repeat) {
       CO_TRY_VOID(co_await start_anew());
     }

@@ -96,8 +96,8 @@ awaitable<Result<void>> Staging::remove_tree(const fs::EntryPlace& place, const 
   CO_TRY_VOID(co_await unlock(attr));
   if (!is_directory(attr)) co_return co_await files_.unlink(place.dir, place.name);
   CO_TRY_VOID(co_await for_each_entry(attr.ino(), std::bind_front(&Staging::remove_tree, this)));
-  co_return co_await (attr.has_snapshots() ? set_aside_(place, attr.ino())
-                                           : files_.remove_directory(place.dir, place.name));
+  if (attr.has_snapshots()) co_return co_await set_aside_(place, attr.ino());
+  co_return co_await files_.remove_directory(place.dir, place.name);
 }
 
 awaitable<Result<void>> Staging::close() {
@@ -106,8 +106,8 @@ awaitable<Result<void>> Staging::close() {
   CO_TRY_VOID(co_await files_.sync_all());
   CO_TRY_VOID(co_await for_each_entry(
       dir_, [this](const fs::EntryPlace& place, const wire::Attr& attr) -> awaitable<Result<void>> {
-        co_return place.name.starts_with(static_cast<char>(Kind::flags)) ? Result<void>()
-                                                                         : co_await remove_tree(place, attr);
+        if (place.name.starts_with(static_cast<char>(Kind::flags))) co_return Result<void>();
+        co_return co_await remove_tree(place, attr);
       }));
   CO_TRY_VOID(co_await for_each_entry(
       dir_, [this](const fs::EntryPlace& place, const wire::Attr& attr) -> awaitable<Result<void>> {

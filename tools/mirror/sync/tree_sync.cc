@@ -215,7 +215,7 @@ class TreeSync {
     }
     if (inode.copy.ino() == 0 && stays) co_return lost_copy();
     if (inode.copy.ino() == 0)
-      CO_TRY_VOID(co_await (inode.older.ino() != 0 ? move_here(inode, place) : make_here(inode, place)));
+      CO_TRY_VOID(inode.older.ino() != 0 ? co_await move_here(inode, place) : co_await make_here(inode, place));
     if (inode.copy.type() != inode.newer.type()) co_return lost_copy();
     co_return co_await sync_inode(pair.path, inode);
   }
@@ -440,7 +440,8 @@ class TreeSync {
     if (is_directory(newer) || !is_done(inode)) CO_TRY_VOID(co_await rewrite(path, inode));
     if (((older.flags() | newer.flags() | copy.flags()) & kFlagsSticking) != 0)
       co_return co_await staging_.set_flags_last(copy.ino(), newer.flags());
-    co_return copy.flags() != newer.flags() ? co_await set_flags(files_, copy.ino(), newer.flags()) : Result<void>();
+    if (copy.flags() != newer.flags()) co_return co_await set_flags(files_, copy.ino(), newer.flags());
+    co_return Result<void>();
   }
 
   /// Permissions narrow before the contents change, and widen afterwards.

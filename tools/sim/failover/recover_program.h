@@ -37,7 +37,8 @@ class RecoverProgram final : public Program {
     has_begun_ = true;
     CO_TRY_VOID(co_await carry_out(client_, recovery, lost_, [](std::size_t) {}));
     // The administrator does not run `chordfs verify`, or has run it already. Neither may matter.
-    co_return client_.runtime().below(2) == 0 ? co_await ask_for_verify(client_) : Result<void>();
+    if (client_.runtime().below(2) == 0) co_return co_await ask_for_verify(client_);
+    co_return Result<void>();
   }
 
   RingClient client_;

@@ -86,8 +86,8 @@ awaitable<Result<void>> remove_below(FileSystem& files, Ino dir) {
     if (entries.empty()) co_return Result<void>();
     for (const auto& entry : entries) {
       if (entry.type == wire::FILE_DIRECTORY) CO_TRY_VOID(co_await remove_below(files, entry.ino));
-      CO_TRY_VOID(co_await (entry.type == wire::FILE_DIRECTORY ? files.remove_directory(dir, entry.name)
-                                                               : files.unlink(dir, entry.name)));
+      CO_TRY_VOID(entry.type == wire::FILE_DIRECTORY ? co_await files.remove_directory(dir, entry.name)
+                                                     : co_await files.unlink(dir, entry.name));
     }
   }
 }

@@ -162,7 +162,7 @@ class Life {
   awaitable<void> work(FileSystem& files) {
     auto& runtime = files.client().runtime();
     const auto made =
-        co_await (dir_ == 0 ? files.make(kRootIno, name_, kNewDirectory, {}) : files.lookup(kRootIno, name_));
+        dir_ == 0 ? co_await files.make(kRootIno, name_, kNewDirectory, {}) : co_await files.lookup(kRootIno, name_);
     if (!made) co_return wrong("a directory cannot be made: " + made.error().text());
     dir_ = made->ino();
     // A program that was stopped between a write and its rename makes that call when it runs again.

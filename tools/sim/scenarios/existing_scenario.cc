@@ -266,8 +266,8 @@ class Existing {
     --model_.nodes[index].links;
     model_.names.erase(name);
     expect();
-    CO_TRY_VOID(co_await (is_directory ? files.remove_directory(dir_of(name), name.second)
-                                       : files.unlink(dir_of(name), name.second)));
+    CO_TRY_VOID(is_directory ? co_await files.remove_directory(dir_of(name), name.second)
+                             : co_await files.unlink(dir_of(name), name.second));
     note_answer();
     co_return Result<void>();
   }
@@ -321,7 +321,7 @@ class Existing {
       const bool changes = !follows && !node.is_directory && rng_.chance(0.3);
       const auto owner = owners_[node.ino] + 1;
       const auto attr =
-          co_await (changes ? files.set_attributes(node.ino, {.uid = owner}) : files.get_attributes(node.ino));
+          changes ? co_await files.set_attributes(node.ino, {.uid = owner}) : co_await files.get_attributes(node.ino);
       if (!attr) continue;
       if (changes) owners_[node.ino] = owner;
       if (attr->mode() < mode) wrong(fmt::format("N2: another mount shows inode {:x} with its former mode", node.ino));

@@ -130,7 +130,8 @@ awaitable<Result<void>> Administrator::prepare() {
   }));
   if (run_.config.has_long_sessions)
     CO_TRY_VOID(co_await change([](wire::RingSettings& settings) { settings.set_session_timeout_seconds(3600); }));
-  co_return run_.config.layout.is_coded() ? co_await set_layout(run_.config.layout) : Result<void>();
+  if (run_.config.layout.is_coded()) co_return co_await set_layout(run_.config.layout);
+  co_return Result<void>();
 }
 
 // ---- Random commands ----
@@ -175,7 +176,8 @@ awaitable<Result<void>> Administrator::command(Command kind) {
     case Command::snapshot:
       if (!has(feature::kSnapshots)) break;
       if (choice == 0 && !snapshots_.empty()) co_return co_await audit_snapshot(pick(rng_, snapshots_));
-      co_return co_await (snapshots_.size() < kSnapshotsKeptMax ? take_snapshot() : remove_snapshot());
+      if (snapshots_.size() < kSnapshotsKeptMax) co_return co_await take_snapshot();
+      co_return co_await remove_snapshot();
     case Command::schedule:
       if (!has(feature::kSnapshots)) break;
       co_return co_await with_client([&](RingClient& client) {
@@ -314,7 +316,8 @@ awaitable<Result<void>> Administrator::drain_disk() {
 awaitable<Result<void>> Administrator::forget_after_replacements() {
   std::uint64_t replacements = 0;
   for (RingWorld::Index node = 0; node < ring_.node_count(); ++node) replacements += ring_.wipes(node);
-  co_return replacements < 2 ? Result<void>() : co_await with_client(forget_replaced_and_awaited_nodes);
+  if (replacements < 2) co_return Result<void>();
+  co_return co_await with_client(forget_replaced_and_awaited_nodes);
 }
 
 // ---- Snapshots ----

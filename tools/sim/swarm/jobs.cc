@@ -65,7 +65,11 @@ awaitable<void> Program::build_in(Directory& directory) {
   directory.add_entries_up_to(kBuildEntries);
   auto& output = directory.entries[0];
   const auto others = open_.size();
-  co_await (rng_.chance(0.6) ? on_entry(Call::create, output) : touch(output));
+  if (rng_.chance(0.6)) {
+    co_await on_entry(Call::create, output);
+  } else {
+    co_await touch(output);
+  }
   co_await on_entry(Call::rewrite, output);
   co_await sleep(rng_.between({}, 100ms));
   client_.last_entry = &output;
@@ -73,7 +77,8 @@ awaitable<void> Program::build_in(Directory& directory) {
   if (open_.size() > others && rng_.chance(0.7)) {
     // Without a lease the call waits, until the program is killed.
     co_await sleep(kLeaseFor);
-    co_return co_await (rng_.chance(0.7) ? write(open_.back(), 0, run_.config.job_bytes) : truncate(open_.back(), 0));
+    if (rng_.chance(0.7)) co_return co_await write(open_.back(), 0, run_.config.job_bytes);
+    co_return co_await truncate(open_.back(), 0);
   }
   for (auto i = rng_.below(kInterruptedEntries); i > 0; --i) co_await touch(directory.entries[i]);
   constexpr std::array kCalls{Call::rewrite, Call::rewrite, Call::rewrite, Call::unlink, Call::rename};
@@ -134,9 +139,8 @@ awaitable<void> Program::race_for_flag() {
       world.now(), {static_cast<std::uint32_t>(client_.id()), kind, "flag", makes ? "up" : "", makes ? "" : "up"});
   const auto done = co_await invoke([&](FileSystem& files, CallNumber call) -> awaitable<Result<void>> {
     if (kind == Kind::cas && !makes) co_return co_await files.remove_directory(run_.arena, "flag", call);
-    CO_TRY_VOID(co_await (kind == Kind::read
-                              ? files.lookup(run_.arena, "flag")
-                              : files.make(run_.arena, "flag", {.type = wire::FILE_DIRECTORY}, {}, call)));
+    CO_TRY_VOID(kind == Kind::read ? co_await files.lookup(run_.arena, "flag")
+                                   : co_await files.make(run_.arena, "flag", {.type = wire::FILE_DIRECTORY}, {}, call));
     co_return Result<void>();
   });
   const bool is_known =

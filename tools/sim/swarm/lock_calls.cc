@@ -22,7 +22,8 @@ awaitable<void> Program::on_lock(Open& open) {
   if (open.lock != nullptr) {
     // A program that holds a lock for long mostly writes under it.
     const bool holds_long = run_.config.has_long_outages() && rng_.chance(0.8);
-    co_return co_await (holds_long ? write() : release_lock(open));
+    if (holds_long) co_return co_await write();
+    co_return co_await release_lock(open);
   }
   if (rng_.chance(0.15)) co_return co_await test_lock(open);
   if (!open.file->is_log && rng_.chance(0.3)) co_return co_await lock_beside_write_back(open);

@@ -135,8 +135,13 @@ awaitable<void> Program::on_entry(Call call, Entry& entry) {
   if (!found) co_return;
   if (*found != 0) {
     if (call == Call::rename) co_await rename(entry, *found, any_entry());
-    if (call == Call::unlink)
-      co_await (model_.is_directory(*found) ? rmdir(entry, model_.directory(*found)) : unlink(entry, *found));
+    if (call == Call::unlink) {
+      if (model_.is_directory(*found)) {
+        co_await rmdir(entry, model_.directory(*found));
+      } else {
+        co_await unlink(entry, *found);
+      }
+    }
     co_return;
   }
   if (call == Call::create || call == Call::replace) co_await write_new_file(call, entry);

@@ -104,7 +104,11 @@ awaitable<void> Program::make(Call call) {
     default:
       if (open_.empty()) co_return co_await on_entry(rng_.chance(0.5) ? open : create, any_entry());
       auto& chosen = rng_.chance(0.5) ? open_.back() : pick(rng_, open_);
-      co_await (chosen.file->is_log ? on_log(call, chosen) : on_file(call, chosen));
+      if (chosen.file->is_log) {
+        co_await on_log(call, chosen);
+      } else {
+        co_await on_file(call, chosen);
+      }
   }
 }
 

@@ -122,9 +122,10 @@ awaitable<Result<void>> change_one(FileSystem& files, Rng& rng, std::vector<Tree
   }
   if (kind < 6) co_return co_await change_attributes(files, rng, attr.ino());
   if (kind < 9) co_return co_await change_contents(files, rng, attr);
-  if (kind < 11)
-    co_return co_await (is_directory(attr) ? files.remove_directory(from.dir, from.name)
-                                           : files.unlink(from.dir, from.name));
+  if (kind < 11) {
+    if (is_directory(attr)) co_return co_await files.remove_directory(from.dir, from.name);
+    co_return co_await files.unlink(from.dir, from.name);
+  }
   if (kind == 11) {
     CO_TRY_VOID(co_await files.link(attr.ino(), to.dir, to.name));
   } else if (kind == 12 && other.place.dir != 0) {
@@ -208,8 +209,8 @@ awaitable<Result<void>> remove_unreadable(FileSystem& files, Ino top) {
         continue;
       }
       for (const auto ino : {dir, entry.ino}) std::ignore = co_await files.set_attributes(ino, {.flags = 0});
-      CO_TRY_VOID(co_await (entry.type == wire::FILE_DIRECTORY ? files.remove_directory(dir, entry.name)
-                                                               : files.unlink(dir, entry.name)));
+      CO_TRY_VOID(entry.type == wire::FILE_DIRECTORY ? co_await files.remove_directory(dir, entry.name)
+                                                     : co_await files.unlink(dir, entry.name));
     }
   }
   co_return Result<void>();
