@@ -1,4 +1,6 @@
 find_package(GTest REQUIRED)
+# GoogleTest's assertions end with an else, of which GCC warns in `if (x) EXPECT_TRUE(y);`.
+add_compile_options(-Wno-dangling-else)
 
 # Optimizing a unit test takes far longer than running it. Under sanitizers the opposite is true.
 if(NOT CHORDFS_SANITIZE)

@@ -129,8 +129,8 @@ awaitable<Result<void>> Replicator::put(ArcNumber arc, std::string block, Bytes 
     // After the deadline the put still waits for members that may yet store the block: they live, but their disks or
     // the network are slow.
     if (late && (!put->hopeful(*members) || runtime_.now() >= put->deadline + kPutTimeMax)) break;
-    co_await put->changed.wait_for(
-        runtime_, late ? kLookAgain : (majority_suffices ? put->deadline : all_until) - runtime_.now());
+    const auto limit = late ? kLookAgain : (majority_suffices ? put->deadline : all_until) - runtime_.now();
+    co_await put->changed.wait_for(runtime_, limit);
   }
   put->over = true;
   co_return Error{

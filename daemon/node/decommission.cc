@@ -116,8 +116,10 @@ awaitable<Result<Reply>> Decommission::answer(wire::LeaveRequest request) {
     }
     // A leave that waits for a node to take its arcs can still be forced.
     const auto turn = co_await one_decision_.acquire();
-    if (epoch == epoch_)
-      CO_TRY_VOID(co_await decide(request.force() ? Leave::forced : std::max(how_, Leave::keeps_voters)));
+    if (epoch == epoch_) {
+      const auto how = request.force() ? Leave::forced : std::max(how_, Leave::keeps_voters);
+      CO_TRY_VOID(co_await decide(how));
+    }
   }
   Reply reply;
   auto& progress = *reply.header.mutable_leave();

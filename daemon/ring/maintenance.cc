@@ -328,8 +328,8 @@ awaitable<void> Ring::refresh_fingers() {
     for (int i = 0; i < kFingersPerPeriod && !slots_.empty(); ++i) {
       Slot& slot = *slots_[turn++ % slots_.size()];
       // A new position fills its whole table at once; afterwards a few per period keep it fresh.
-      while (co_await refresh_finger(slot) && slot.fingers.rounds() == 0) {
-      }
+      while (co_await refresh_finger(slot))
+        if (slot.fingers.rounds() != 0) break;
     }
   }
 }

@@ -222,7 +222,7 @@ awaitable<Result<void>> Ring::insert(Slot& slot, std::vector<Endpoint> seeds) {
   if (heard.kind == Heard::Kind::dead) hint(before.self, slot.state.self());
   if (heard.kind != Heard::Kind::member) co_return in_flux(id);
   // What `before` said is old by now, and the proof's join is atomic: it must still have nobody in between.
-  Heard again = next.id == before.self.id ? heard : co_await ask(slot, before.self);
+  auto again = next.id == before.self.id ? heard : co_await ask(slot, before.self);
   if (again.kind != Heard::Kind::member || next_after(again.view, id).id != next.id) co_return in_flux(id);
   adopted(slot, before.self);
   adopted(slot, heard.view.self);

@@ -277,8 +277,11 @@ awaitable<void> Coherence::write_back(Recall recall) {
       if (!inode->writing.unsent().empty()) entry->files[ino] = inode->writing.last_change();
   const AtEnd end([&] { writing_back_.erase(entry); });
   // Nobody has to wait for what was lost. A snapshot lacks what cannot be sent now, as after a loss of power.
-  std::ignore =
-      co_await (recall.kind == RecallKind::all_dirty ? writes_.send_all() : core_.delegations.flush(recall.ino));
+  if (recall.kind == RecallKind::all_dirty) {
+    std::ignore = co_await writes_.send_all();
+  } else {
+    std::ignore = co_await core_.delegations.flush(recall.ino);
+  }
 }
 
 awaitable<bool> Coherence::await_flush(Ino ino, OneShot<bool> flushed) {
@@ -310,8 +313,8 @@ awaitable<void> Coherence::give_back_inode(Ino ino, bool writing) {
     const OneShot<bool> handed_over;
     core_.tasks.spawn("flush for a recall", flush_recalled(inode, recall, flushed, handed_over));
     // Handing the locks over commits unacknowledged writes too, which may wait for the mount that asks.
-    const bool in_time =
-        co_await await_flush(ino, flushed) && co_await handed_over.wait_for(core_.runtime(), kRecallHandOverMax);
+    const bool has_flushed = co_await await_flush(ino, flushed);
+    const bool in_time = has_flushed && co_await handed_over.wait_for(core_.runtime(), kRecallHandOverMax);
     REACHED_IF(!in_time, "lease is returned before its flush has ended");
   }
   if (!core_.inodes.has_kernel()) co_return;
@@ -358,8 +361,8 @@ awaitable<void> Coherence::flush_recalled(std::shared_ptr<InodeState> inode, std
 /// In the end this succeeds, or the arc refuses the data for good, because it has let another mount write.
 awaitable<void> Coherence::commit_acknowledged(std::shared_ptr<InodeState> inode) {
   while (inode->writer.is_recalled() && inode->writing.unsent().owes() && !core_.tasks.stopping())
-    if (!co_await writes_.commit(inode, WriteBehind::After::recall) && inode->writing.unsent().owes())
-      co_await core_.runtime().sleep(kCommitAgainAfter);
+    const auto done = co_await writes_.commit(inode, WriteBehind::After::recall);
+  if (!done && inode->writing.unsent().owes()) co_await core_.runtime().sleep(kCommitAgainAfter);
 }
 
 awaitable<void> Coherence::release_when_idle(std::shared_ptr<InodeState> inode) {
@@ -370,7 +373,8 @@ awaitable<void> Coherence::release_when_idle(std::shared_ptr<InodeState> inode) 
     const auto until = runtime.now() + kExtendedHoldMax;
     // After a long turn of the event loop, the timer may come before a write that has been waiting. So it looks twice.
     for (int idle_looks = 0; idle_looks < 2;) {
-      co_await runtime.sleep(idle_looks == 0 ? kWriterIdleAfter : kWriterIdleAfter / 4);
+      const auto pause = idle_looks == 0 ? kWriterIdleAfter : kWriterIdleAfter / 4;
+      co_await runtime.sleep(pause);
       if (runtime.now() >= until || !core_.writers.may_write_behind(*inode)) co_return;
       const auto pause =
           fits_commit(inode->writing.unsent().last_write_bytes()) ? kWriterIdleAfter : kBulkWriterIdleAfter;

@@ -218,8 +218,9 @@ awaitable<Result<std::optional<wire::FileLock>>> Files::test_lock(Handle handle,
 awaitable<Result<void>> Files::close(Handle handle, std::uint64_t lock_owner) {
   const auto found = find(handle);
   const bool last = found && (*found)->inode->handles == 1;
-  const auto call = lock_calls_.insert({{found ? (*found)->inode->ino : 0, lock_owner},
-                                        core_.abandoned.test_for(co_await asio::this_coro::cancellation_state)});
+  const Ino ino = found ? (*found)->inode->ino : 0;
+  const auto call =
+      lock_calls_.insert({{ino, lock_owner}, core_.abandoned.test_for(co_await asio::this_coro::cancellation_state)});
   const AtEnd end([&] { lock_calls_.erase(call); });
   // As in NFS, a reader's close neither waits for the dirty data of other handles nor reports their errors.
   Result<void> done;
@@ -378,7 +379,10 @@ awaitable<Result<void>> Files::sync(Ino ino, std::optional<Handle> handle, CallN
   const auto cursor = core_.errors.cursor();
   if (done && !planted(Defect::fsync_without_names)) done = co_await core_.delegations.flush(ino);
   if (done) done = co_await core_.client.sync(core_.client.arc_of_ino(ino));
-  if (done) co_await core_.attrs.partition_times().flush(file ? file->inode->attr.parent() : ino, core_.tasks);
+  if (done) {
+    const Ino dir = file ? file->inode->attr.parent() : ino;
+    co_await core_.attrs.partition_times().flush(dir, core_.tasks);
+  }
   // Nobody would hear the report.
   CO_TRY_VOID(core_.abandoned.check(co_await asio::this_coro::cancellation_state));
   CO_TRY_VOID(core_.errors.check(ino, file.get(), cursor, call));

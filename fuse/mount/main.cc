@@ -184,7 +184,8 @@ awaitable<Problem> run_when_ring_serves(Server server, Transport& transport, Gua
   for (const auto until = runtime.now() + options.wait;;) {
     auto problem = co_await run_client(server, transport, guard, options);
     if (!problem || !problem->may_pass || runtime.now() >= until) co_return problem;
-    const auto first = co_await (runtime.sleep(kAskAgainAfter) || server.signals.async_wait(asio::use_awaitable));
+    auto pause = runtime.sleep(kAskAgainAfter) || server.signals.async_wait(asio::use_awaitable);
+    const auto first = co_await std::move(pause);
     if (first.index() != 0) co_return problem;
   }
 }

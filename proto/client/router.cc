@@ -390,8 +390,8 @@ awaitable<Result<Reply>> Router::call_arc(ArcNumber arc, Request request, Durati
   const AtEnd count_down([&] { calls_repeated_ -= is_repeated ? 1 : 0; });
   for (auto since = runtime_.now();;) {
     bool has_uploaded = false;
-    auto reply = co_await try_arc(arc, request, deadline, since, nullptr,
-                                  uploads < kUploadsRepeatedMax ? &has_uploaded : nullptr);
+    bool* const uploaded = uploads < kUploadsRepeatedMax ? &has_uploaded : nullptr;
+    auto reply = co_await try_arc(arc, request, deadline, since, nullptr, uploaded);
     if (has_uploaded) {
       ++uploads;
       since = runtime_.now();
@@ -420,7 +420,8 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
   const auto guess = begin(call);
   const bool is_large = request.payload.size() >= kProbedBytesMin;
   std::optional<Endpoint> probed;
-  while (runtime_.now() < call.until() || co_await goes_on(call, begun, since)) {
+  for (;;) {
+    if (runtime_.now() >= call.until() && !co_await goes_on(call, begun, since)) break;
     auto node = call.next();
     if (!node) {
       CO_TRY_VOID(co_await find_nodes(call));
@@ -431,7 +432,8 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
     if (is_large && std::exchange(probed, std::nullopt) != node) probe = leader_probe(arc);
     ArcCall::Asked asked;
     const auto moves = is_large ? runtime_.counts().of(kSlowUploadWaits) : 0;
-    auto reply = co_await ask(call, *std::move(node), probe ? *probe : request, asked, probe ? nullptr : attempts);
+    auto& sent = probe ? *probe : request;
+    auto reply = co_await ask(call, *std::move(node), sent, asked, probe ? nullptr : attempts);
     learn(arc, asked, guess);
     const auto then = call.take(asked, runtime_.now());
     if (has_uploaded != nullptr && is_large && !probe && then != ArcCall::Then::answered &&

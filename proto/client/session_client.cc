@@ -220,9 +220,11 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
         reply = Error{Errc::session_closed, "the session has expired"};
       if (!may_go_on || reply.code() == Errc::cancelled || reply.code() == Errc::session_closed || session_ != session)
         break;
-      if (!how.in_vain && (reply.code() != Errc::unavailable || next_seq_ - number.seq >= kLaterOnesMax ||
-                           runtime_.now() >= co_await router_.give_up_at(arc, asked)))
-        break;
+      if (!how.in_vain) {
+        if (reply.code() != Errc::unavailable || next_seq_ - number.seq >= kLaterOnesMax) break;
+        const auto now = runtime_.now();
+        if (now >= co_await router_.give_up_at(arc, asked)) break;
+      }
       if (attempts != nullptr && !attempts->prepare(again->header)) break;
       REACHED("transaction is sent again");
       if (how.in_vain) how.in_vain();
@@ -230,7 +232,8 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
       if (reply.code() != Errc::unavailable) co_await runtime_.sleep(kResendRefusedAfter);
       place = co_await places_.acquire();
     }
-    reply = co_await router_.try_arc(arc, *again, kClientDeadline, how.in_vain ? runtime_.now() : asked, attempts);
+    const auto since = how.in_vain ? runtime_.now() : asked;
+    reply = co_await router_.try_arc(arc, *again, kClientDeadline, since, attempts);
   }
   // The caller must not hear of a failure while the transaction can still be logged.
   if (!reply && reply.code() != Errc::cancelled && attempts != nullptr && runtime_.now() < attempts->live_until)
@@ -355,7 +358,11 @@ awaitable<Result<void>> SessionClient::confirm(ArcNumber arc, const Time& renewe
     if (renewed == before && session_ == session)
       co_await runtime_.sleep(std::max<Duration>(again_at - runtime_.now(), {}));
     // A busy node may answer so late that its answer proves nothing any more. It lives, so it is asked again.
-    may_ask = renewed != before || (!is_shut_out_ && runtime_.now() < co_await router_.give_up_at(arc, since));
+    may_ask = renewed != before;
+    if (!may_ask && !is_shut_out_) {
+      const auto now = runtime_.now();
+      may_ask = now < co_await router_.give_up_at(arc, since);
+    }
   }
 }
 

@@ -292,7 +292,8 @@ awaitable<Result<std::vector<Removed>>> list_removed(Client& client, std::uint64
       query.mutable_list_removals()->set_after(page.go_on_from());
     }
   };
-  CO_TRY_VOID(co_await at_once(client.runtime(), anywhere ? client.arcs().count() : 1, kArcsAskedAtOnce, list));
+  const auto arcs = anywhere ? client.arcs().count() : 1;
+  CO_TRY_VOID(co_await at_once(client.runtime(), arcs, kArcsAskedAtOnce, list));
   std::ranges::sort(found, [](const Removed& a, const Removed& b) {
     return a.what.name() != b.what.name() ? a.what.name() < b.what.name() : a.what.at() < b.what.at();
   });

@@ -69,9 +69,9 @@ awaitable<Result<void>> for_each_map_page(ArcQueries& arcs, MapRange range,
 
 awaitable<Result<bool>> is_in_map(ArcQueries& arcs, std::string block, std::optional<BlockUse> use, std::uint64_t cut) {
   bool is_named = false;
+  const auto from = use ? use->offset : 0, to = use ? use->offset + use->block_length : kFileBytesMax;
   const auto read = co_await for_each_map_page(
-      arcs, {ino_of_block(block), use ? use->offset : 0, use ? use->offset + use->block_length : kFileBytesMax, cut},
-      [&](const Extents& extents) -> awaitable<Result<void>> {
+      arcs, {ino_of_block(block), from, to, cut}, [&](const Extents& extents) -> awaitable<Result<void>> {
         is_named = is_named || std::ranges::count(extents, block, &wire::Extent::block) > 0;
         co_return Result<void>();
       });

@@ -37,8 +37,10 @@ class Budgets : public testing::Test {
       for (int i = 0; i < kDirectories; ++i) {
         CO_TRY(const auto dir, co_await files.make(top, std::to_string(i), kNewDirectory, {}));
         dirs.push_back(dir.ino());
-        for (int file = 0; file < kFilesEach; ++file)
-          CO_TRY_VOID(co_await save(files, dir.ino(), name_of(file), file % 10 == 0 ? 30'000 : 100 * file));
+        for (int file = 0; file < kFilesEach; ++file) {
+          const auto bytes = file % 10 == 0 ? 30'000 : 100 * file;
+          CO_TRY_VOID(co_await save(files, dir.ino(), name_of(file), bytes));
+        }
       }
       co_return Result<void>();
     });
@@ -248,8 +250,8 @@ TEST_F(Budgets, Grep) {
     if (file == 0) {
       CO_TRY_VOID(co_await counted(files.get_attributes(dir)));
       for (listed.clear(); listed.size() < kFilesEach;) {
-        CO_TRY(const auto page,
-               co_await counted(files.read_directory(dir, listed.empty() ? 0 : listed.back().cookie, 25, true)));
+        const auto cookie = listed.empty() ? 0 : listed.back().cookie;
+        CO_TRY(const auto page, co_await counted(files.read_directory(dir, cookie, 25, true)));
         listed.insert(listed.end(), page.begin(), page.end());
       }
     }

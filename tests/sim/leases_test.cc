@@ -225,7 +225,8 @@ TEST_P(LeasesOfTheGone, OpenFilesGoOnWhenTheirMachineWakes) {
   sleeper.run([&](FileSystem& files) -> awaitable<void> {
     for (int i = 0; i < 8; ++i) {
       const auto dir = co_await files.make(kRootIno, std::to_string(i), kNewDirectory, {});
-      const auto file = co_await files.create(i % 4 == 0 ? kRootIno : dir->ino(), "file" + std::to_string(i), {}, {});
+      const auto parent = i % 4 == 0 ? kRootIno : dir->ino();
+      const auto file = co_await files.create(parent, "file" + std::to_string(i), {}, {});
       EXPECT_TRUE(co_await files.write(file->handle, 0, Bytes::copy("synced ")));
       EXPECT_TRUE(co_await files.sync(file->handle, file->attr.ino()));
       handles[file->attr.ino()] = file->handle;

@@ -122,8 +122,8 @@ awaitable<Result<wire::Snapshot>> verify(RingClient& client, Client& source, std
   });
   const auto compared = co_await comparison.run();
   // What was found counts also if the rest could not be compared, unless a snapshot has gone under the comparison.
-  const bool has_found = verdict.differences() > 0 && (co_await still_exists(client, record.base())).value_or(false) &&
-                         (co_await still_exists(source, record.committed().snapshot())).value_or(false);
+  const bool has_base = verdict.differences() > 0 && (co_await still_exists(client, record.base())).value_or(false);
+  const bool has_found = has_base && (co_await still_exists(source, record.committed().snapshot())).value_or(false);
   if (compared || has_found)
     CO_TRY_VOID(co_await change_mirror(client, dir, Command::verify, [&](wire::Mirror& mirror) {
       if (verdict.cut() >= mirror.verdict().cut()) *mirror.mutable_verdict() = verdict;

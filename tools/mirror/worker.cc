@@ -109,7 +109,8 @@ awaitable<Result<void>> Worker::refresh() {
 }
 
 awaitable<Result<void>> Worker::report_progress(const bool& is_over, Signal& over) {
-  for (int poll = 1; !is_over && !co_await over.wait_for(runtime_, kPollEvery); ++poll) {
+  for (int poll = 1; !is_over; ++poll) {
+    if (co_await over.wait_for(runtime_, kPollEvery)) break;
     auto now = co_await change_mirror(client_, dir_, Command::sync, [&](wire::Mirror& mirror) {
       if (poll % kPollsPerReport == 0) *mirror.mutable_progress() = transfer_.progress();
       return check_own(mirror);
@@ -282,9 +283,9 @@ awaitable<Result<void>> Worker::finish_round(RingClient& source) {
     mirror.mutable_verdict()->set_cut(mirror.base().cut());
     mirror.mutable_verdict()->clear_differences();
   };
+  const bool must_walk = record_.has_skipped() || record_.source_sound_epoch() < epoch_of(point);
   const auto done = co_await sync_and_commit(
-      {source, record_.committed().snapshot(), point.snapshot(), client_, site_.files, record_.base(),
-       record_.has_skipped() || record_.source_sound_epoch() < epoch_of(point)},
+      {source, record_.committed().snapshot(), point.snapshot(), client_, site_.files, record_.base(), must_walk},
       name_stem(kMirrored, record_, point.at(), point.snapshot().at()), commit);
   if (done.code() == Errc::no_block || done.code() == Errc::corrupt || done.code() == Errc::disk_full)
     co_return Error{
@@ -353,7 +354,8 @@ awaitable<Result<void>> Worker::sync_and_commit(SyncTask task, std::string stem,
   CO_TRY(const auto taken, co_await take_local_snapshot(std::move(stem)));
   if (epoch_of_cut(taken.cut()) != epoch_of_cut(task.copy.cut())) co_return recovered_meanwhile();
   CO_TRY(const auto foreign, co_await find_foreign_change(client_, task.copy, taken, synced.names));
-  CO_TRY_VOID(co_await remove_uncommitted(foreign.empty() ? taken.id() : 0));
+  const auto unchanged = foreign.empty() ? taken.id() : 0;
+  CO_TRY_VOID(co_await remove_uncommitted(unchanged));
   CO_TRY_VOID(co_await update([&](wire::Mirror& mirror) {
     mirror.clear_next();
     mirror.clear_dirty();

@@ -36,7 +36,8 @@ awaitable<Result<void>> restrict_to(FileSystem& files, const wire::Attr& copy, O
     const auto wanted = original.xattrs.find(std::string(kAccessAcl));
     is_comparable = wanted != original.xattrs.end() && wanted->second == acl;
   }
-  co_return co_await lower_mode(files, copy, is_comparable ? copy.mode() & original.attr.mode() : 0);
+  const auto mode = is_comparable ? copy.mode() & original.attr.mode() : 0;
+  co_return co_await lower_mode(files, copy, mode);
 }
 
 awaitable<Result<void>> close_to_all(FileSystem& files, const wire::Attr& copy) {

@@ -228,7 +228,11 @@ class ClassWalk {
       full_.reset(wanted);
       const auto again = co_await files_.get_attributes(entry.ino);
       if (again && again->parent() != attr->parent()) co_return Result<void>();
-      done = again ? co_await move_file(*again, wanted, moved) : again.error();
+      if (again) {
+        done = co_await move_file(*again, wanted, moved);
+      } else {
+        done = again.error();
+      }
     }
     ++applied_.files;
     applied_.files_moved += moved > 0 ? 1 : 0;

@@ -95,9 +95,9 @@ class RecordRepair {
       const auto removed = co_await remove_snapshot(client_, snapshot);
       // A mirror may hold it.
       if (removed.code() != Errc::not_permitted && removed.code() != Errc::not_found) CO_TRY_VOID(removed);
+      const auto fate = removed ? "is removed" : "stays: " + removed.error().context;
       co_await note(snapshot.dir(),
-                    fmt::format("the directory is lost, and its snapshot {} {}", printable(snapshot.name()),
-                                removed ? "is removed" : "stays: " + removed.error().context));
+                    fmt::format("the directory is lost, and its snapshot {} {}", printable(snapshot.name()), fate));
     }
     co_return Result<void>();
   }

@@ -76,8 +76,8 @@ class RollBack {
     for (auto& dir : plan_.directories) {
       if (dir.today.ino() == 0) {
         const bool is_top = &dir == &plan_.directories.front();
-        auto made = co_await make(
-            dir.then, is_top ? target_.place : EntryPlace{plan_.directories[dir.parent].today.ino(), dir.name});
+        const auto place = is_top ? target_.place : EntryPlace{plan_.directories[dir.parent].today.ino(), dir.name};
+        auto made = co_await make(dir.then, place);
         if (!made) co_return about(dir.path, made.error());
         dir.today = *std::move(made);
         if (dir.then.is_class_root()) CO_TRY_VOID(co_await restore_class(dir));

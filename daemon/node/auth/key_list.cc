@@ -96,8 +96,10 @@ awaitable<void> KeyList::learn(RingClient& client) {
   for (;;) {
     // After `chordfs recover` arc 0 may have lost a revocation that this node counts, so that the next one does not
     // raise the count that other nodes tell.
-    while (!doubtful_)
-      if (!co_await doubt_.wait_for(runtime_, kAskAnywayEvery) && !revoked_.empty()) doubtful_ = true;
+    while (!doubtful_) {
+      const bool is_doubted = co_await doubt_.wait_for(runtime_, kAskAnywayEvery);
+      if (!is_doubted && !revoked_.empty()) doubtful_ = true;
+    }
     doubtful_ = false;
     const auto known = revoked_.size();
     if (co_await ask(client)) {

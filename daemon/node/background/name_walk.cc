@@ -81,7 +81,7 @@ awaitable<void> NameWalk::rounds() {
     if (!std::exchange(got_on, false)) co_await runtime_.sleep(kWalkAgainAfter);
     std::erase_if(left_, [this](ArcNumber arc) { return !arcs_.leads(arc); });
     while (left_.empty()) co_await work_.wait();
-    begun_ = begun_ || co_await may_begin();
+    if (!begun_) begun_ = co_await may_begin();
     if (!begun_) continue;
     for (const auto arc : std::set(left_)) {
       const auto over = co_await walk_on(arc);

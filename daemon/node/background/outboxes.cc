@@ -60,7 +60,8 @@ awaitable<void> Outboxes::look_for_entries(ArcNumber arc) {
 /// Not among the Chores: this waits for other arcs, and one without a majority would hold up all other chores.
 awaitable<void> Outboxes::rounds() {
   for (bool has_more = false;;) {
-    co_await runtime_.sleep(runtime_.jitter(std::exchange(has_more, false) ? kOutboxesEvery / 10 : kOutboxesEvery));
+    const auto pause = std::exchange(has_more, false) ? kOutboxesEvery / 10 : kOutboxesEvery;
+    co_await runtime_.sleep(runtime_.jitter(pause));
     for (const auto& [arc, orphan] : std::map(filled_)) {
       if (!arcs_.leads(arc)) filled_.erase(arc);
       int portions = kPortionsAtOnce;

@@ -59,8 +59,8 @@ awaitable<void> BlockFinder::read_shard(std::shared_ptr<Search> search, RangeRea
   get.set_length(step.length);
   const bool is_paced = get.priority() != 0;
   const auto began = runtime_.now();
-  auto part = co_await peers_.read(search->table, step.from.node, std::move(get),
-                                   is_paced ? background_timeout_.get() : kShardReadTimeout);
+  const auto timeout = is_paced ? background_timeout_.get() : kShardReadTimeout;
+  auto part = co_await peers_.read(search->table, step.from.node, std::move(get), timeout);
   if (is_paced && (part || part.code() == Errc::timed_out)) background_timeout_.observe(runtime_.now() - began);
   if (search->found) co_return;
   if (part) {

@@ -135,7 +135,8 @@ awaitable<void> Surveyor::run() {
       }
     }
     const auto wait = next_due_ == Time::max() ? kSurveyEvery : next_due_ - runtime_.now();
-    co_await wake_.wait_for(runtime_, awaited_.empty() ? wait : std::min(wait, kLookForReturnsEvery));
+    const auto limit = awaited_.empty() ? wait : std::min(wait, kLookForReturnsEvery);
+    co_await wake_.wait_for(runtime_, limit);
   }
 }
 
@@ -232,7 +233,8 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
         if (stored.node == self && may_go(*table, comparison, block, stored))
           surplus.push_back({table->id, block.id, stored.shard});
     };
-    for (const auto& block : co_await take_unfinished(table, comparison, blocks, findings)) {
+    const auto unfinished = co_await take_unfinished(table, comparison, blocks, findings);
+    for (const auto& block : unfinished) {
       if (!comparison.have_all_answered(block.bucket)) findings.add_unclear(block.bucket);
       add_surplus(block, may_discard);
     }
@@ -281,9 +283,11 @@ awaitable<std::vector<BlockShards>> Surveyor::take_unfinished(TablePtr table, co
   for (auto& block : doubtful) {
     if (named && !named->contains(block.id)) {
       unnamed.push_back(std::move(block));
-    } else if (named &&
-               (is_any_lost || !co_await finder_.find(table, whole_block(table->id, block.id, Priority::user)))) {
-      is_any_lost = true;
+      continue;
+    }
+    if (named && !is_any_lost)
+      is_any_lost = !co_await finder_.find(table, whole_block(table->id, block.id, Priority::user));
+    if (named && is_any_lost) {
       blocks.push_back(std::move(block));
     } else {
       const auto is_own_and_bad = [self = peers_.self_in(*table)](const StoredShard& one) {

@@ -390,10 +390,12 @@ awaitable<Result<Reply>> TreeService::operation(wire::ArcOperation request, Dura
   if (const auto led = opening ? arcs_.find(arc) : nullptr; led && led->raft)
     operation.mutable_open_session()->set_epoch(led->raft->view().epoch);
   const auto closing = operation.close_session().session();
-  CO_TRY(auto answer,
-         co_await (operation.has_prepare()   ? prepare(arc, std::move(operation), within)
-                   : operation.has_execute() ? propose_when_recalled(arc, std::move(operation), {.within = within})
-                                             : propose(arc, std::move(operation), within)));
+  const auto submit = [&] {
+    if (operation.has_prepare()) return prepare(arc, std::move(operation), within);
+    if (operation.has_execute()) return propose_when_recalled(arc, std::move(operation), {.within = within});
+    return propose(arc, std::move(operation), within);
+  };
+  CO_TRY(auto answer, co_await submit());
   if (opening && answer.session() != 0) sessions_.heard(answer.session(), runtime_.now(), is_transient);
   if (opening && answer.found() != 0) sessions_.supersede(answer.found());
   if (closing != 0) locks_.ended(arc, closing);

@@ -149,7 +149,8 @@ awaitable<Result<void>> TreeService::wait_for_turn(ArcNumber arc, InodeQueue::Ti
     } else {
       REACHED_IF(!is_held, "request waits in the inode's queue");
       REACHED_IF(is_held && ticket.writer() != nullptr, "recall waits for the writer's hold time");
-      co_await ticket.wait_until(is_held ? std::min(ticket.held_until(), until) : until);
+      const auto wake_at = is_held ? std::min(ticket.held_until(), until) : until;
+      co_await ticket.wait_until(wake_at);
     }
     if (waited) continue;
     ticket.keep_place();

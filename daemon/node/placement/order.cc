@@ -175,7 +175,8 @@ std::size_t Order::wanted() const {
 awaitable<Result<Run>> Order::look_further(Run run, Id key, std::size_t nodes, int lookups_max) {
   for (int lookups = 0; !run.enough && lookups < lookups_max; ++lookups) {
     auto& list = run.positions;
-    CO_TRY(Found found, co_await ring_.find_successor(list.empty() ? key : list.back().id.plus_power(0)));
+    const auto next_key = list.empty() ? key : list.back().id.plus_power(0);
+    CO_TRY(Found found, co_await ring_.find_successor(next_key));
     const auto length = list.size();
     for (const Position& p : found.positions) {
       // Past the first one again: all the way round.

@@ -305,7 +305,8 @@ awaitable<void> SessionWatch::look_at_all(ArcNumber arc) {
     } else if (!unavailable.contains(home)) {
       if (home == arc && silence(session) < kSessionTtl + 2 * kSessionsEvery) news_.announce_session(session);
       const auto asked = runtime_.now();
-      if (!co_await fence_if_closed(arc, session) && table_.of(session).report.asked < asked) unavailable.insert(home);
+      const bool is_fenced = co_await fence_if_closed(arc, session);
+      if (!is_fenced && table_.of(session).report.asked < asked) unavailable.insert(home);
     }
   }
 }

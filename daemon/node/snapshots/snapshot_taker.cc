@@ -44,7 +44,8 @@ awaitable<void> SnapshotTaker::rounds() {
   for (;;) {
     if (!settings_.is_sure() || !has_work()) {
       const auto until_due = Duration(settings_.snapshots().next_due() - clock_.now());
-      co_await news_.wait_for(runtime_, until_due > 0s ? std::min(until_due, kSchedulesEvery) : kSchedulesEvery);
+      const auto limit = until_due > 0s ? std::min(until_due, kSchedulesEvery) : kSchedulesEvery;
+      co_await news_.wait_for(runtime_, limit);
       continue;
     }
     const auto number = settings_.known().number();

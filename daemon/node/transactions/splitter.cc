@@ -147,7 +147,8 @@ void Splitter::tick() {
 
 awaitable<void> Splitter::tell_of(ArcNumber arc, std::uint64_t dir) {
   const AtEnd ended([&] { telling_.erase({arc, dir}); });
-  if (!co_await flush_times(arc, dir) && arcs_.leads(arc)) untold_[arc].insert(dir);
+  if (co_await flush_times(arc, dir)) co_return;
+  if (arcs_.leads(arc)) untold_[arc].insert(dir);
 }
 
 awaitable<Result<void>> Splitter::flush_times(ArcNumber arc, std::uint64_t dir) {

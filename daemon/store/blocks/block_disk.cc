@@ -185,7 +185,8 @@ awaitable<bool> BlockDisk::recover(DiskOwner owner) {
   const auto written = co_await test_write();
   if (written) co_return (co_await open(Opens::known, owner)).has_value();
   // A disk that has hung is often remounted read-only.
-  if (!is_read_only() && pending_.empty() && co_await attach(Opens::known, owner) && failure_) {
+  const bool is_attached = !is_read_only() && pending_.empty() && co_await attach(Opens::known, owner);
+  if (is_attached && failure_) {
     REACHED("disk that has hung is read again");
     failure_ = Failure{written.error().context, failure_->since, read_only};
     failed_();

@@ -197,7 +197,8 @@ awaitable<void> Disks::watch(DiskNumber number) {
       // A read that was running may have left its file open.
       disk.close_files();
     } else if (!disk.failure()) {
-      if (co_await disk.space() && number != 0 && runtime_.now() >= test_at) {
+      const auto space = co_await disk.space();
+      if (space && number != 0 && runtime_.now() >= test_at) {
         test_at = runtime_.now() + kTestDiskEvery;
         co_await disk.test();
       }
@@ -205,8 +206,8 @@ awaitable<void> Disks::watch(DiskNumber number) {
       spdlog::info("the disk {} is back", printable(disk.record().path()));
       changed_();
     }
-    co_await runtime_.sleep(
-        runtime_.jitter(disk.is_readable() && !disk.failure() ? kWatchSpaceEvery : kLookForDiskEvery));
+    const auto pause = disk.is_readable() && !disk.failure() ? kWatchSpaceEvery : kLookForDiskEvery;
+    co_await runtime_.sleep(runtime_.jitter(pause));
   }
 }
 

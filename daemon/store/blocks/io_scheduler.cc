@@ -38,8 +38,8 @@ awaitable<Result<IoScheduler::Turn>> IoScheduler::turn(Priority priority) {
     const auto not_before = !in_use ? asked : std::max(paused_until_, users_ > 0 ? asked + kYieldMax : asked);
     const bool is_next = ticket == waiting_.begin() && running_ < (in_use ? 1 : kRunningWhenIdle);
     if (is_next && runtime_.now() >= not_before) co_return Turn(*this, priority);
-    co_await changed_.wait_for(runtime_,
-                               is_next ? std::min<Duration>(not_before - runtime_.now(), kUseLasts) : kUseLasts);
+    const auto limit = is_next ? std::min<Duration>(not_before - runtime_.now(), kUseLasts) : kUseLasts;
+    co_await changed_.wait_for(runtime_, limit);
   }
 }
 

@@ -37,8 +37,10 @@ awaitable<void> Scrubber::scrub() {
   const auto cursor = std::make_shared<std::string>();
   std::ignore = co_await blocks_.records().read(
       [cursor](const RecordView& view) { *cursor = view.get(kScrubCursorKey).value_or(""); });
-  for (;;)
-    if (!co_await scrub_page(*cursor) || cursor->empty()) co_await runtime_.sleep(runtime_.jitter(kScrubPauseMax));
+  for (;;) {
+    const auto scrubbed = co_await scrub_page(*cursor);
+    if (!scrubbed || cursor->empty()) co_await runtime_.sleep(runtime_.jitter(kScrubPauseMax));
+  }
 }
 
 awaitable<Result<void>> Scrubber::scrub_page(std::string& cursor) {

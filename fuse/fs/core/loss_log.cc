@@ -73,7 +73,8 @@ awaitable<void> LossLog::write_lines() {
 awaitable<std::string> LossLog::path_of(Ino ino) {
   const auto below = lost_part_of_path(names_, ino);
   const bool may_ask = client_.timeout() > 0s || !client_.has_outage();
-  co_return joined(ino, may_ask ? co_await known_path(client_, ino) : std::nullopt, below);
+  const auto path = may_ask ? co_await known_path(client_, ino) : std::nullopt;
+  co_return joined(ino, path, below);
 }
 
 awaitable<void> LossLog::flush() {

@@ -104,7 +104,8 @@ awaitable<Result<wire::Answer>> MetadataStore::change_once(const wire::Transacti
   // Unlike a block, a transaction that met a full disk is not sent again: an earlier try may have been carried out.
   std::optional<wire::Transaction> loose;
   if (purpose.pending && !purpose.pending->are_stored()) loose = purpose.pending->without_blocks(transaction);
-  auto answer = co_await send(loose ? *loose : transaction, opened, purpose);
+  const auto& sent = loose ? *loose : transaction;
+  auto answer = co_await send(sent, opened, purpose);
   if (answer && answer->error() == 0) attrs_.partition_times().note_own_change(transaction, *answer);
   delegations_.note_answer(transaction, answer);
   const bool alone = answers_.unchanged_since(transaction, asked);
@@ -207,7 +208,8 @@ awaitable<Result<wire::QueryAnswer>> MetadataStore::ask(Ino ino, wire::Query que
     const auto error = looked ? static_cast<Errc>(looked->error()) : looked.code();
     if (error == Errc::elsewhere && attempt < kPlansMax) {
       const auto hash = query.has_lookup() ? name_hash(query.lookup().name()) : hash_after(query.read_dir().after());
-      CO_TRY_VOID(co_await partitions_.learn(ino, attempt < kPlansMax / 2 ? std::nullopt : std::optional(hash)));
+      const auto only_hash = attempt < kPlansMax / 2 ? std::nullopt : std::optional(hash);
+      CO_TRY_VOID(co_await partitions_.learn(ino, only_hash));
       continue;
     }
     CO_TRY(auto answer, std::move(looked));

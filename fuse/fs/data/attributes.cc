@@ -171,8 +171,10 @@ awaitable<Result<wire::Attr>> Attributes::lookup(EntryPlace place) {
     Result<wire::Attr> attr = wire::Attr();
     if (there.attr)
       attr = *std::move(there.attr);
+    else if (is_guessed)
+      attr = co_await guessed.attr.wait();
     else
-      attr = is_guessed ? co_await guessed.attr.wait() : co_await core_.metadata.get_attr(there.found.ino);
+      attr = co_await core_.metadata.get_attr(there.found.ino);
     // The guess may lack dirty data that a close has committed while the name was looked up.
     if (is_guessed && attr && core_.attrs.predates_close(*attr, closes))
       attr = co_await core_.metadata.get_attr(there.found.ino);
@@ -426,12 +428,13 @@ awaitable<Result<void>> Attributes::check_free_space(ClassNumber number, std::ui
 awaitable<Result<Usage>> Attributes::usage(Ino ino) {
   std::optional<Result<wire::Attr>> found;
   if (core_.attrs.has_seen_classes()) found = co_await core_.metadata.get_attr(ino);
-  CO_TRY(auto usage, co_await usage_of_class(found && *found ? class_of(**found) : kDefaultClass, SlowNodes::left_out));
+  const auto number = found && *found ? class_of(**found) : kDefaultClass;
+  CO_TRY(auto usage, co_await usage_of_class(number, SlowNodes::left_out));
   if (!core_.client.has_quotas()) co_return usage;
   const auto attr = found ? *found : co_await core_.metadata.get_attr(ino);
   if (!attr) co_return usage;
-  CO_TRY(const auto dirs,
-         co_await core_.ancestors.with_quota(attr->type() == wire::FILE_DIRECTORY ? ino : attr->parent()));
+  const auto directory = attr->type() == wire::FILE_DIRECTORY ? ino : attr->parent();
+  CO_TRY(const auto dirs, co_await core_.ancestors.with_quota(directory));
   if (dirs.empty()) co_return usage;
   // Leaders add the changes of other mounts to the sums every few seconds. While an arc has no majority the sums stay
   // as they are, and `df` shows these.

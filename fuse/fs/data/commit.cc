@@ -62,14 +62,15 @@ awaitable<Result<void>> WriteBehind::commit_until_timeout(std::shared_ptr<InodeS
                                                           Failures::Mark& begun) {
   auto done = co_await commit_up_to(inode, goal);
   // An upload that began in the background has timed out before this call does.
-  while (done.code() == Errc::unavailable && co_await keeps_waiting(inode->ino, goal.since)) {
+  while (done.code() == Errc::unavailable) {
+    if (!co_await keeps_waiting(inode->ino, goal.since)) break;
     if (const auto* last = inode->failures.since(begun); last && last->code == Errc::unavailable)
       begun = inode->failures.mark();
     co_await core_.runtime().sleep(kClientCallTimeout);
     done = co_await commit_up_to(inode, goal);
   }
-  if (done.code() == Errc::session_closed && co_await core_.session.confirm() && !inode->writing.unsent().empty())
-    done = co_await commit_up_to(inode, goal);
+  const bool has_new_session = done.code() == Errc::session_closed && co_await core_.session.confirm();
+  if (has_new_session && !inode->writing.unsent().empty()) done = co_await commit_up_to(inode, goal);
   co_return done;
 }
 
@@ -83,7 +84,8 @@ awaitable<Result<void>> WriteBehind::send_all(const std::set<Ino>* files) {
 
 awaitable<Result<WriteBehind::StuckFiles>> WriteBehind::send_unless_stuck(const std::set<Ino>* files) {
   StuckFiles stuck;
-  CO_TRY_VOID(co_await send_files(files, core_.attrs.has_seen_classes() ? &stuck : nullptr));
+  auto* const passed_over = core_.attrs.has_seen_classes() ? &stuck : nullptr;
+  CO_TRY_VOID(co_await send_files(files, passed_over));
   co_return stuck;
 }
 

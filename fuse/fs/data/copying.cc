@@ -108,8 +108,8 @@ awaitable<Result<void>> Copying::copy_blocks(const InodeState& to, std::vector<w
 
 awaitable<Result<void>> Copying::copy_group(const InodeState& to, const Group& group) {
   const auto& source = group.extents.back()->block();
-  const auto place =
-      co_await places_.acquire(source.empty() ? class_of(to.attr) : class_of_block(source), class_of(to.attr));
+  const auto source_class = source.empty() ? class_of(to.attr) : class_of_block(source);
+  const auto place = co_await places_.acquire(source_class, class_of(to.attr));
   if (group.is_whole_block) {
     CO_TRY(const auto block,
            co_await writes_.compactor().copy_block(to.ino, class_of(to.attr), *group.extents.front()));

@@ -103,9 +103,10 @@ awaitable<Result<void>> Migration::move(File& file, ClassNumber to, const Compac
   auto copied = co_await copy(file.ino, to, extents);
   for (int tried = 1; copied.code() == Errc::disk_full && tried < kCopiesTried; ++tried)
     copied = co_await copy(file.ino, to, extents);
-  for (const auto since = core_.runtime().now();
-       copied.code() == Errc::disk_full && co_await core_.trash.wait(to, since);)
+  for (const auto since = core_.runtime().now(); copied.code() == Errc::disk_full;) {
+    if (!co_await core_.trash.wait(to, since)) break;
     copied = co_await copy(file.ino, to, extents);
+  }
   if (copied.code() == Errc::no_block) {
     // The source was overwritten meanwhile, unless the map still names it.
     MapPages pages(file.ino, {extents.front().offset(), extents.back().offset() + extents.back().length()});

@@ -299,7 +299,8 @@ awaitable<Result<WriteBehind::StuckFiles>> Quotas::send_all_below(Ino dir) {
   WriteBehind::StuckFiles below;
   for (const auto& [ino, bytes] : stuck) {
     const auto file = core_.inodes.find(ino);
-    CO_TRY(const bool is_below, co_await core_.ancestors.is_at_or_below(file ? file->attr.parent() : 0, dir));
+    const Ino parent = file ? file->attr.parent() : 0;
+    CO_TRY(const bool is_below, co_await core_.ancestors.is_at_or_below(parent, dir));
     if (is_below) below.emplace(ino, bytes);
   }
   co_return below;
@@ -330,8 +331,13 @@ awaitable<Result<void>> Quotas::settle(Account& account, bool whole_ring) {
   auto done = stuck ? Result<void>() : stuck.error();
   // It is not known which arcs an earlier process has changed.
   whole_ring = whole_ring || (account.tenure == 0 && core_.memos.generation() > 0);
-  if (done && !planted(Defect::ceiling_lowered_unsettled))
-    done = co_await (whole_ring ? settle_sums(core_.client) : core_.metadata.settle_own_changes());
+  if (done && !planted(Defect::ceiling_lowered_unsettled)) {
+    if (whole_ring) {
+      done = co_await settle_sums(core_.client);
+    } else {
+      done = co_await core_.metadata.settle_own_changes();
+    }
+  }
   REACHED_IF(!done, "quota cannot settle");
   if (done) account.unsettled = account.unsettled - over;
   for (const auto& [ino, bytes] : written) {

@@ -274,7 +274,8 @@ awaitable<Result<Bytes>> Reader::read_with_map(std::shared_ptr<InodeState> inode
     auto length = std::min<std::uint64_t>(record->size(), range.to) - range.from;
     std::memcpy(job->buffer.data(), record->data() + range.from, length);
   }
-  co_return co_await fetch_all(record ? std::vector<Fetch>() : std::move(fetches), std::move(job));
+  if (record) fetches.clear();
+  co_return co_await fetch_all(std::move(fetches), std::move(job));
 }
 
 awaitable<Result<Bytes>> Reader::fetch_all(std::vector<Fetch> fetches, std::shared_ptr<Job> job) {
@@ -327,7 +328,10 @@ awaitable<Result<Bytes>> Reader::fetch(Fetch what) {
   // Reads that join a fetch take no place, or one unavailable block would hold up those of all others.
   const auto joins = [&] { return shared != nullptr && cache_.expected(*shared); };
   Semaphore::Hold place;
-  if (!joins()) place = co_await acquire(fetching_, shared != nullptr ? *shared : wanted);
+  if (!joins()) {
+    const auto& range = shared != nullptr ? *shared : wanted;
+    place = co_await acquire(fetching_, range);
+  }
   if (joins()) place = {};
   if (shared != nullptr) {
     queued_.erase(key_of(*shared));

@@ -44,7 +44,8 @@ std::size_t places_for(const Upload& upload) {
 constexpr int kLookupRoundTrips = 4;
 
 awaitable<void> probe_link(Client& client, std::shared_ptr<InodeState> inode, std::shared_ptr<Time> ends_by) {
-  for (int left = kLookupRoundTrips; left > 0 && co_await client.level_of(client.arc_of_ino(inode->ino));) --left;
+  for (int left = kLookupRoundTrips; left > 0; --left)
+    if (!co_await client.level_of(client.arc_of_ino(inode->ino))) break;
   *ends_by = client.runtime().now();
   inode->stored.notify_all();
 }
@@ -506,8 +507,8 @@ awaitable<void> WriteBehind::store_block(std::shared_ptr<InodeState> inode, std:
   // The bytes were written over meanwhile: only this task still has the upload.
   if (upload.use_count() == 1) co_return;
   auto done = co_await put(*inode, *upload);
-  for (const auto since = core_.runtime().now();
-       done.code() == Errc::disk_full && co_await core_.trash.wait(number, since);) {
+  for (const auto since = core_.runtime().now(); done.code() == Errc::disk_full;) {
+    if (!co_await core_.trash.wait(number, since)) break;
     REACHED("put waits for the trash");
     queue.progress_at = core_.runtime().now();
     core_.dirty.changed().notify_all();

@@ -344,7 +344,8 @@ awaitable<Result<wire::Attr>> Namespace::link(Ino ino, EntryPlace place, CallNum
   CO_TRY(auto attr, co_await core_.metadata.get_attr(ino));
   if (attr.type() == wire::FILE_DIRECTORY) co_return Error{Errc::not_permitted, "a directory cannot be hard-linked"};
   // The file will count under the new name once the others are gone, so there must be room for it.
-  CO_TRY(const auto charge, co_await quotas_.charge_move(ino, charges_links_ ? attr.parent() : place.dir, place.dir));
+  const Ino charged_to = charges_links_ ? attr.parent() : place.dir;
+  CO_TRY(const auto charge, co_await quotas_.charge_move(ino, charged_to, place.dir));
   const Found what{ino, attr.type()};
   CO_TRY(const auto answer,
          co_await add_name(place, what, [&] { return plan_link(core_.partitions, place, what); }, call));
@@ -361,7 +362,8 @@ awaitable<Result<void>> Namespace::restore(Removed removed, EntryPlace place) {
   const auto attr = co_await core_.metadata.get_attr(what.ino);
   if (attr.code() == Errc::bad_handle) co_return Error{Errc::not_found, "the file is no longer in the trash"};
   CO_TRY_VOID(attr);
-  CO_TRY(const auto charge, co_await quotas_.charge_move(what.ino, attr->nlink() > 0 ? attr->parent() : 0, place.dir));
+  const Ino charged_to = attr->nlink() > 0 ? attr->parent() : 0;
+  CO_TRY(const auto charge, co_await quotas_.charge_move(what.ino, charged_to, place.dir));
   CO_TRY_VOID(co_await add_name(place, what, [&] { return plan_restore(core_.partitions, place, removed); }, 0));
   core_.ancestors.moved(what.ino);
   co_return Result<void>();
@@ -380,7 +382,8 @@ awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::K
     const auto outcome = co_await carry_out(std::move(plan), there.ino, {call});
     if (outcome && *outcome == Outcome::done) break;
     if (!outcome && !depends_on_names(outcome.code())) co_return outcome.error();
-    co_await attempts.failed(core_.runtime(), outcome ? std::nullopt : std::optional<Result<void>>(outcome.error()));
+    auto failure = outcome ? std::nullopt : std::optional<Result<void>>(outcome.error());
+    co_await attempts.failed(core_.runtime(), std::move(failure));
   }
   REACHED("name is removed");
   core_.names.put(place, {});
@@ -441,7 +444,8 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, MayRemo
     }
     if (!outcome && !depends_on_names(outcome.code())) co_return outcome.error();
     if (!outcome || *outcome == Outcome::plan_again) {
-      co_await attempts.failed(core_.runtime(), outcome ? std::nullopt : std::optional<Result<void>>(outcome.error()));
+      auto failure = outcome ? std::nullopt : std::optional<Result<void>>(outcome.error());
+      co_await attempts.failed(core_.runtime(), std::move(failure));
       continue;
     }
     REACHED_IF(target.present() && ask.how != Rename::exchange, "rename replaces its target");

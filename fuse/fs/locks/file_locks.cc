@@ -181,7 +181,8 @@ awaitable<Result<void>> FileLocks::unlock(std::shared_ptr<OpenFile> file, wire::
   const auto grants = inode->locks.grants();
   if (const auto locked_after = inode->locks.take_exclusive())
     history_.note_unlock(inode->ino, inode->writing.last_change() > *locked_after);
-  CO_TRY_VOID(co_await writes_.commit(inode, WriteBehind::After::done, may_merge ? &merged : nullptr));
+  auto* const to_merge = may_merge ? &merged : nullptr;
+  CO_TRY_VOID(co_await writes_.commit(inode, WriteBehind::After::done, to_merge));
   if (!merged.is_done) {
     CO_TRY_VOID(file->usable());
     step.mutable_lock()->set_mapped(inode->locks.is_mapped());

@@ -169,7 +169,10 @@ bool FileLocks::is_handing_over(Ino ino) const {
 }
 
 awaitable<void> FileLocks::hand_over_until_done(std::shared_ptr<InodeState> inode) {
-  while (!co_await hand_over(inode) && !core_.tasks.stopping()) co_await core_.runtime().sleep(kHandOverAgainAfter);
+  while (!co_await hand_over(inode)) {
+    if (core_.tasks.stopping()) break;
+    co_await core_.runtime().sleep(kHandOverAgainAfter);
+  }
   handing_over_.erase(inode->ino);
 }
 

@@ -179,8 +179,10 @@ awaitable<void> FileLocks::watch(std::shared_ptr<Wait> wait) {
     auto mine = wait->told;
     mine.set_age_ms(static_cast<std::uint64_t>((runtime.now() - wait->since) / 1ms));
     told_at = runtime.now();
-    if (!co_await tell(mine, false) || wait->ended) continue;
-    if (co_await deadlocks_.must_give_up(mine, rounds) && !wait->ended) {
+    const auto told = co_await tell(mine, false);
+    if (!told || wait->ended) continue;
+    const auto must_give_up = co_await deadlocks_.must_give_up(mine, rounds);
+    if (must_give_up && !wait->ended) {
       wait->deadlock = true;
       wait->changed.notify_all();
     }

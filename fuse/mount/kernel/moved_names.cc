@@ -86,7 +86,8 @@ awaitable<MovedNames::Answer> MovedNames::check(wire::Attr attr, Name place, pid
       inodes_.removed(name);
       const OneShot<Nothing> done;
       if (name.dir != place.dir) tasks_.spawn("invalidate a moved directory", invalidate(name, done));
-      is_dropped = name.dir != place.dir && co_await done.wait_for(files_.client().runtime(), kInvalidatedWithin);
+      is_dropped = false;
+      if (name.dir != place.dir) is_dropped = co_await done.wait_for(files_.client().runtime(), kInvalidatedWithin);
     }
     if (!is_dropped) old_name_at = std::max(old_name_at, looked_up_at);
   }

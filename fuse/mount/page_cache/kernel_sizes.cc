@@ -157,7 +157,8 @@ awaitable<std::optional<std::uint64_t>> KernelSizes::fetch_for_lock_holder(Ino i
   const OneShot<Nothing> ended;
   tasks_.spawn("fetch attributes for the kernel", run(probe, ended));
   // The way to the file may lead through a directory whose holder waits for the caller's lock.
-  co_return co_await ended.wait_for(runtime_, kReplyWaitMax) ? probe->size() : std::nullopt;
+  if (!co_await ended.wait_for(runtime_, kReplyWaitMax)) co_return std::nullopt;
+  co_return probe->size();
 }
 
 awaitable<void> KernelSizes::lower_for_entry(const wire::Attr& attr, pid_t thread) {

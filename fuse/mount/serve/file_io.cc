@@ -166,8 +166,13 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   // the mount. Otherwise the kernel does it, except for set-id bits that another mount has set, of which it does not
   // know.
   Result<void> taken;
-  if (!files_.has_happened(request.number()))
-    taken = co_await (past_pages ? take_privileges(request, ino) : clear_set_id(request, ino));
+  if (!files_.has_happened(request.number())) {
+    if (past_pages) {
+      taken = co_await take_privileges(request, ino);
+    } else {
+      taken = co_await clear_set_id(request, ino);
+    }
+  }
   if (!taken) co_return request.fail(taken.error());
   // O_APPEND counts as it is set now: fcntl(F_SETFL) may have changed it since the file was opened.
   auto rest = info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;

@@ -127,7 +127,8 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
   if (set.size && handle != 0)
     if (auto may = co_await check_truncation(request, ino, handle, *set.size); !may)
       co_return request.fail(may.error());
-  if ((set.size && handle == 0) || (!set.size && (set.atime_now || set.mtime_now) && co_await is_disguised(ino)))
+  const bool is_disguised_touch = !set.size && (set.atime_now || set.mtime_now) && co_await is_disguised(ino);
+  if ((set.size && handle == 0) || is_disguised_touch)
     if (!co_await check_access(request, ino, W_OK)) co_return;
   if (set.size) direct_reads_.truncated(ino);
   if (set.mode || set.uid || set.gid || set.atime || set.mtime)

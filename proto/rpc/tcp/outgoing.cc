@@ -96,7 +96,8 @@ awaitable<Result<void>> Outgoing::opened(Duration limit) {
   const auto connection =
       waits_for(runtime_, co_await asio::this_coro::cancellation_state, [this] { return "a connection to " + peer(); });
   while (state_ < State::open) {
-    if (!co_await settled_.wait_for(runtime_, deadline - runtime_.now()) && state_ < State::open)
+    const bool has_settled = co_await settled_.wait_for(runtime_, deadline - runtime_.now());
+    if (!has_settled && state_ < State::open)
       co_return Error{Errc::unreachable,
                       fmt::format("cannot connect to {}: no answer within {} ms", to_.text(), milliseconds(limit))};
   }

@@ -116,7 +116,7 @@ TEST_P(Tracker, SaysWhatTheFullCheckSays) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Modes, Tracker, testing::Values(RingMode::small, RingMode::ordinary),
-                         [](const auto& info) { return info.param == RingMode::small ? "small" : "ordinary"; });
+                         [](const auto& test) { return test.param == RingMode::small ? "small" : "ordinary"; });
 
 /// The ideal ring of four with lists of two.
 InvariantTracker ring_of_four() {

@@ -24,7 +24,7 @@ TEST(FullClass, HoldsUpNoWriterOfAnotherClassOnTheSameMount) {
       });
     bed.wait(1s);
     bed.far.begin([&](FileSystem& files) -> awaitable<void> {
-      is_written = (co_await files.write(other, 0, mebibyte)) && co_await files.flush(other);
+      if (co_await files.write(other, 0, mebibyte)) is_written = (co_await files.flush(other)).has_value();
     });
     bed.wait(1s);
     EXPECT_TRUE(is_written) << std::to_underlying(source);

@@ -226,8 +226,8 @@ TEST(TrashContents, ARemovalNotesItsUserAndWhetherTheCreatorMadeIt) {
       const Caller remover{.uid = uid, .process = process};
       bed.sh("write dir/new 1");
       Bed::run(bed.far, [&](FileSystem& files) -> awaitable<Result<void>> {
-        CO_TRY_VOID(
-            co_await files.make(bed.dir, name, how == "rmdir" ? kNewDirectory : NewObject(), {.uid = 7, .process = 1}));
+        const auto object = how == "rmdir" ? kNewDirectory : NewObject();
+        CO_TRY_VOID(co_await files.make(bed.dir, name, object, {.uid = 7, .process = 1}));
         CO_TRY_VOID(co_await files.sync_all());
         if (how == "unlink") co_return co_await files.unlink(bed.dir, name, 0, remover);
         if (how == "rmdir") co_return co_await files.remove_directory(bed.dir, name, 0, remover);

@@ -76,7 +76,10 @@ TEST(InterruptedCommand, SaysThatARestoredCopyIsIncomplete) {
     cli::Undo undo;
     TaskGroup work(client.runtime());
     work.spawn("restore", restore_as_new(files, undo));
-    while (work.size() > 0 && !co_await files.lookup(kRootIno, "new")) co_await client.runtime().sleep(100us);
+    while (work.size() > 0) {
+      if (co_await files.lookup(kRootIno, "new")) break;
+      co_await client.runtime().sleep(100us);
+    }
     work.stop();
     co_await work.join();
     co_await undo.run(files, [&](const std::string& what, const Error& error) { said += what + ": " + error.context; });

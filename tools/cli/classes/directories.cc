@@ -109,7 +109,8 @@ awaitable<Result<int>> get_class(FileSystem& files, std::string path, ClassFlags
   const bool is_directory = attr.type() == wire::FILE_DIRECTORY;
   ClassSource source{.number = class_of(attr)};
   if (!files.is_in_snapshot(attr.ino())) {
-    CO_TRY(source, co_await class_source_of(files, is_directory ? attr.ino() : attr.parent()));
+    const auto dir = is_directory ? attr.ino() : attr.parent();
+    CO_TRY(source, co_await class_source_of(files, dir));
   }
   const auto set_on = source.root == 0 ? std::nullopt : co_await known_path(files.client(), source.root);
   BytesByClass bytes{};

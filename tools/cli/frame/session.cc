@@ -104,7 +104,8 @@ class Run {
       TaskGroup watchers(runtime_);
       watchers.spawn("announce the cleanup", announce(*afterwards.undo));
       watchers.spawn("wait for signals", give_up_at_signal(*afterwards.undo, result.code() == Errc::cancelled));
-      co_await afterwards.run(result && *result == kDone);
+      const bool has_succeeded = result && *result == kDone;
+      co_await afterwards.run(has_succeeded);
       watchers.stop();
       co_await watchers.join();
     }

@@ -82,7 +82,8 @@ awaitable<Result<int>> show_quotas(FileSystem& files, std::string below, bool as
   for (const auto& quota : quotas) {
     const auto& dir = quota.directory();
     const bool is_plain = top.ino() == kRootIno || dir.ino() == top.ino();
-    CO_TRY(const bool is_inside, co_await is_below(client, is_plain ? top.ino() : dir.parent(), known));
+    const auto start = is_plain ? top.ino() : dir.parent();
+    CO_TRY(const bool is_inside, co_await is_below(client, start, known));
     if (is_inside) wanted.push_back(&quota);
   }
   std::vector<QuotaLine> lines;

@@ -90,7 +90,8 @@ awaitable<Result<std::string>> local_path(RingClient& client, FileSystem& files,
     co_return refusal(
         fmt::format("which has several promoted mirrors of it: remove the mirrors' directories, except for one of {}",
                     fmt::join(copies, ", ")));
-  CO_TRY(const bool is_mirror, co_await is_in_mirror(files, copies.empty() ? id.path : *copies.begin()));
+  const auto& path = copies.empty() ? id.path : *copies.begin();
+  CO_TRY(const bool is_mirror, co_await is_in_mirror(files, path));
   if (is_mirror) co_return refusal("whose mirror of it is not promoted: see chordfs mirror status");
   if (copies.empty()) co_return refusal("which has no promoted mirror of it");
   co_return *copies.begin();

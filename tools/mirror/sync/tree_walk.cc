@@ -48,8 +48,8 @@ awaitable<Result<void>> TreeWalk::for_each_name(const Pair& dir, const Selection
         return cookie_of(name_hash(name)) > after ||
                (dir.path.empty() && (name == kSnapshotsName || (is_root_ && name == kRemovedName)));
       });
-    CO_TRY_VOID(co_await visit_page(dir, std::move(left.entries), std::move(right.entries),
-                                    only != nullptr ? only->passed : none, visit));
+    const auto& passed = only != nullptr ? only->passed : none;
+    CO_TRY_VOID(co_await visit_page(dir, std::move(left.entries), std::move(right.entries), passed, visit));
   }
   co_return Result<void>();
 }

@@ -96,12 +96,10 @@ awaitable<void> measure(Plan plan, const StaticRing& ring, World& world, Progres
   for (std::size_t i = 0; i < uncounted + plan.lookups; ++i, progress.step()) {
     const auto from = caches.empty() ? world.rng().below(ring.size()) : i % caches.size();
     const Id key = Id::hash(fmt::format("key {}", world.rng().next()));
-    auto route = co_await look_up({.ring = ring,
-                                   .runtime = world.runtime(),
-                                   .transport = transport,
-                                   .asks = asks,
-                                   .locations = caches.empty() ? nullptr : &caches[from]},
-                                  from, key);
+    auto* const locations = caches.empty() ? nullptr : &caches[from];
+    auto route = co_await look_up(
+        {.ring = ring, .runtime = world.runtime(), .transport = transport, .asks = asks, .locations = locations}, from,
+        key);
     if (route.found.empty() || route.found.front().id != ring.positions()[ring.owner(key)].id) ++into.wrong;
     if (i >= uncounted) into.hops.add(static_cast<double>(std::max<std::size_t>(route.answered(), 1)));
   }

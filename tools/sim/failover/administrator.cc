@@ -78,8 +78,8 @@ awaitable<Result<void>> Administrator::dispatch(Side& side, mirror::Site& site, 
   }
   CO_TRY(const auto settings, co_await read_settings(site.client));
   const auto held = std::ranges::find(settings.holds(), dir, [](const auto& hold) { return hold.snapshot().dir(); });
-  co_return co_await mirror::release(site.client, dir,
-                                     held != settings.holds().end() ? held->snapshot().name() : "none");
+  std::string name = held != settings.holds().end() ? held->snapshot().name() : "none";
+  co_return co_await mirror::release(site.client, dir, std::move(name));
 }
 
 awaitable<void> Administrator::execute(Side& side, Call& call) {

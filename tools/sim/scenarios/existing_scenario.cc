@@ -137,8 +137,10 @@ class Existing {
     const auto top = co_await files.make(kRootIno, "top", kNewDirectory, {});
     if (!top) co_return wrong("the tree cannot be made");
     model_.nodes.push_back({top->ino(), true});
-    for (int i = 0; i < 40; ++i)
-      if (!co_await (i < 3 || i % 10 == 0 ? make_directory(files) : create(files))) wrong("the tree cannot be made");
+    for (int i = 0; i < 40; ++i) {
+      const auto made = i < 3 || i % 10 == 0 ? co_await make_directory(files) : co_await create(files);
+      if (!made) wrong("the tree cannot be made");
+    }
   }
 
   awaitable<void> work(FileSystem& files) {

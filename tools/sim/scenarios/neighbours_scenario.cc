@@ -88,9 +88,11 @@ class Neighbours {
   void take_over() {
     other_.run([this](FileSystem& files) -> awaitable<void> { std::ignore = co_await files.lookup(dir_, "file"); });
     one_.run([this](FileSystem& files) -> awaitable<void> {
-      for (std::uint32_t mode = 0; mode < 8; ++mode)
-        if (!co_await files.lookup(dir_, "file") || !co_await files.set_attributes(file_, {.mode = mode}))
+      for (std::uint32_t mode = 0; mode < 8; ++mode) {
+        const auto found = co_await files.lookup(dir_, "file");
+        if (!found || !co_await files.set_attributes(file_, {.mode = mode}))
           ring_.violation("a file cannot be changed");
+      }
     });
   }
 

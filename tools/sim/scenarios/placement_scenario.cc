@@ -189,7 +189,8 @@ class PlacementScenario {
     const bool is_part = codes_ && size > 0 && rng_.chance(0.7);
     const auto offset = static_cast<std::uint32_t>(is_part ? rng_.below(size) : 0);
     const auto length = static_cast<std::uint32_t>(is_part ? 1 + rng_.below(20'000) : kBlockBytesMax);
-    const auto bytes = co_await client.get_block(block, offset, length, {codes_ && rng_.chance(0.8) ? size : 0});
+    const auto told_size = codes_ && rng_.chance(0.8) ? size : 0;
+    const auto bytes = co_await client.get_block(block, offset, length, {told_size});
     reads_ += bytes ? 1 : 0;
     const bool is_right = bytes ? *bytes == contents.slice(offset, length)
                                 : may_fail && bytes.code() != Errc::no_block && bytes.code() != Errc::corrupt;

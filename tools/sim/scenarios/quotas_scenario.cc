@@ -108,7 +108,8 @@ class QuotasScenario {
     }
     refused_ += done.code() == Errc::over_quota;
     // After another error some of it may be lost.
-    const bool whole = co_await files.flush(opened->handle) && (done || done.code() == Errc::over_quota);
+    const auto flushed = co_await files.flush(opened->handle);
+    const bool whole = flushed && (done || done.code() == Errc::over_quota);
     if (!whole && mine() != files_.end()) mine()->bytes = 0;
     co_await files.release(opened->handle);
   }

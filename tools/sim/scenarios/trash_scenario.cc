@@ -73,9 +73,9 @@ class TrashScenario {
         restored_ += (co_await files.restore(one, dir, one.what.name())).has_value();
       } else if (const auto entries = co_await files.read_directory(dir, 0, 100, false); entries && !entries->empty()) {
         const auto& one = (*entries)[rng.below(entries->size())];
-        removed_ += (co_await (one.type == wire::FILE_DIRECTORY ? files.remove_directory(dir, one.name)
-                                                                : files.unlink(dir, one.name)))
-                        .has_value();
+        const auto gone = one.type == wire::FILE_DIRECTORY ? co_await files.remove_directory(dir, one.name)
+                                                           : co_await files.unlink(dir, one.name);
+        if (gone) ++removed_;
       }
     }
   }

@@ -258,9 +258,10 @@ awaitable<Result<void>> Administrator::set_replicas() {
   ring_.world().note(fmt::format("the ring is to have {} replicas", wanted));
   ring_.expect_replicas(wanted);
   replicas_ = wanted;
-  while (!co_await change([&](auto& settings) { settings.set_replicas(static_cast<std::uint32_t>(wanted)); }) &&
-         !mounts_.back().has_ended())
+  while (!co_await change([&](auto& settings) { settings.set_replicas(static_cast<std::uint32_t>(wanted)); })) {
+    if (mounts_.back().has_ended()) break;
     co_await ring_.world().runtime().sleep(kSettingsPollEvery);
+  }
   co_return Result<void>();
 }
 

@@ -65,7 +65,8 @@ awaitable<Result<void>> audit(Model& model, Mount& mount, Ino dir, std::optional
   for (std::size_t i = 0; i < known.size(); ++i) {
     auto& entry = known[i];
     const auto found = std::ranges::find(entries, entry.name, &DirectoryEntry::name);
-    CO_TRY(const auto ino, co_await origin_of(mount, found == entries.end() ? 0 : found->ino));
+    const Ino listed = found == entries.end() ? 0 : found->ino;
+    CO_TRY(const auto ino, co_await origin_of(mount, listed));
     if (!entry.is_damaged) model.check_entry(entry, ino, reader);
   }
   for (const auto& entry : entries) {
@@ -104,7 +105,8 @@ awaitable<Result<void>> salvage(Model& model, Mount& mount, Ino dir) {
     bool is_sound = attr && attr->nlink() > 0 && (entry.type != wire::FILE_DIRECTORY || attr->parent() == dir);
     if (is_sound && entry.type == wire::FILE_DIRECTORY) {
       const bool is_met = model.is_directory(entry.ino) && !model.directory(entry.ino).is_damaged;
-      is_sound = !is_met && co_await salvage(model, mount, entry.ino);
+      is_sound = false;
+      if (!is_met) is_sound = co_await salvage(model, mount, entry.ino);
     } else if (is_sound) {
       const auto bytes = co_await audit_file(model, mount, entry.ino, std::nullopt);
       if (bytes) model.adopt(model.file(entry.ino), bytes->view());

@@ -38,9 +38,9 @@ awaitable<void> Program::on_file(Call call, Open& open) {
     case Call::scatter:
       for (auto left = log_uniform(rng_, 2, 64); left > 0; --left) {
         const auto [offset, length] = draw_range();
-        co_await write(
-            open, offset,
-            rng_.chance(0.05) ? length : std::min(length, log_uniform(rng_, 8, run_.config.scattered_bytes_max)));
+        const auto bytes =
+            rng_.chance(0.05) ? length : std::min(length, log_uniform(rng_, 8, run_.config.scattered_bytes_max));
+        co_await write(open, offset, bytes);
       }
       co_return;
     case Call::stream:
@@ -50,7 +50,8 @@ awaitable<void> Program::on_file(Call call, Open& open) {
       }
       co_return;
     case Call::read:
-      co_return co_await (rng_.chance(0.15) ? read_once(*open.file) : read(open));
+      if (rng_.chance(0.15)) co_return co_await read_once(*open.file);
+      co_return co_await read(open);
     case Call::stat:
       co_return co_await stat(open);
     case Call::seek:

@@ -91,7 +91,8 @@ awaitable<void> Program::redo(Entry& entry) {
   for (int lookups = 0;; ++lookups) {
     if (lookups == kRedoLookupsMax) co_return;
     auto& next = way_to(entry);
-    if (co_await look_up(next) && &next == &entry) break;
+    const auto found = co_await look_up(next);
+    if (found && &next == &entry) break;
   }
   if (rng_.chance(0.8)) co_await on_entry(Call::rewrite, entry);
   auto& entries = entry.directory->entries;

@@ -65,8 +65,10 @@ bool Program::has_turn() const {
 
 awaitable<void> Program::make(Call call) {
   using enum Call;
-  if (open_.size() > kOpenFilesMax)
-    co_return co_await this->close(run_.config.keeps_files_open ? open_.back() : open_.front());
+  if (open_.size() > kOpenFilesMax) {
+    auto& surplus = run_.config.keeps_files_open ? open_.back() : open_.front();
+    co_return co_await this->close(surplus);
+  }
   if (call == close && run_.config.keeps_files_open) co_return;
   switch (call) {
     case append:

@@ -48,7 +48,8 @@ awaitable<Result<Reply>> SimTransport::call_while(Endpoint to, Request request, 
   const Caller caller{&host_, incarnation_, call, kind};
   world_.network().send_request(host_, to, caller, request);
   request = {};
-  auto waited = co_await answer.wait_for(runtime_, keep ? std::min(timeout, kSlowCallAfter) : timeout);
+  const auto first_wait = keep ? std::min(timeout, kSlowCallAfter) : timeout;
+  auto waited = co_await answer.wait_for(runtime_, first_wait);
   for (auto seen = CallState::unknown; !waited && keep;) {
     const auto state = world_.network().state_of(caller, to);
     // The reply may be on its way.

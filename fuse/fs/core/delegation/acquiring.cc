@@ -229,9 +229,9 @@ awaitable<void> Delegations::request(std::vector<Ino> dirs, std::uint32_t entrie
   const auto start = begin_read(first);
   auto answer = co_await client_.transact(transaction, 0);
   answers_.changed(transaction);
-  if (answer ? static_cast<Errc>(answer->error()) == Errc::stale
-             : co_await is_unsupported(client_, first, feature::kAnyDelegation, answer.error()))
-    old_ring_until_ = client_.runtime().now() + kUpgradeCheckEvery;
+  const bool is_old_ring = answer ? static_cast<Errc>(answer->error()) == Errc::stale
+                                  : co_await is_unsupported(client_, first, feature::kAnyDelegation, answer.error());
+  if (is_old_ring) old_ring_until_ = client_.runtime().now() + kUpgradeCheckEvery;
   if (!answer) co_return;
   DelegatedRecords::Dropped unused;
   auto& pages = *answer->mutable_pages();

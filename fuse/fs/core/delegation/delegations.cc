@@ -307,7 +307,8 @@ void Delegations::suspend() {
 
 awaitable<Result<void>> Delegations::flush_for_unmount(Time until) {
   // A grant that is still on its way is returned with the others.
-  while (is_acquiring_ahead_ && co_await changed_.wait_for(client_.runtime(), kGrantWaitMax)) continue;
+  while (is_acquiring_ahead_)
+    if (!co_await changed_.wait_for(client_.runtime(), kGrantWaitMax)) break;
   release(records_.drop_all());
   while (!co_await journal_.flush(journal_.dirty_arcs())) {
     const auto left = journal_.dirty_changes();

@@ -245,9 +245,9 @@ awaitable<Result<wire::Answer>> Journal::send_first(Queue& queue) {
                 .check = check,
                 .attempts = &queue.attempts,
                 .is_write_back = !first.is_awaited && !is_inherited(first.first())};
-    auto answer = co_await client_.send(
-        first.splits_followed > 0 ? across_partitions(first.transaction, partitions_) : first.transaction,
-        std::move(how));
+    auto transaction =
+        first.splits_followed > 0 ? across_partitions(first.transaction, partitions_) : first.transaction;
+    auto answer = co_await client_.send(std::move(transaction), std::move(how));
     if (answer.code() == Errc::elsewhere && first.members.empty() && co_await follow_split(queue)) {
       numbered(0);
       continue;

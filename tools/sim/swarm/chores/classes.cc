@@ -81,7 +81,8 @@ awaitable<Result<void>> Classes::step() {
   if (choice == 3) co_return co_await tag_disk();
   if (choice == 4)
     co_return co_await apply({.dir = run_.top, .path = "/top", .scope = cli::ApplyRequest::Scope::ageing});
-  co_return co_await set_and_apply(choice == 5 ? pick(rng_, run_.model.live_directories())->ino : run_.top);
+  const auto dir = choice == 5 ? pick(rng_, run_.model.live_directories())->ino : run_.top;
+  co_return co_await set_and_apply(dir);
 }
 
 // ---- Definitions and tags ----

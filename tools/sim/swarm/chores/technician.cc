@@ -66,7 +66,8 @@ awaitable<void> Technician::work() {
 awaitable<void> Technician::carry_out(Chore chore, Index node) {
   switch (chore) {
     case Chore::reboot:
-      co_return co_await (is_only_fault() || rng_.chance(0.5) ? reboot(node) : reboot_two(node));
+      if (is_only_fault() || rng_.chance(0.5)) co_return co_await reboot(node);
+      co_return co_await reboot_two(node);
     case Chore::cancel_leave:
       co_return co_await cancel_leave(node);
     case Chore::read_only_disk:
@@ -113,7 +114,8 @@ bool Technician::is_evicted(Index node) const {
 
 awaitable<void> Technician::reboot(Index node) {
   const auto time = rng_.chance(0.8) ? kLongMaintenance : std::chrono::seconds(1 + rng_.below(5));
-  const bool is_held = co_await begin_maintenance(node, time) && time == kLongMaintenance && !is_evicted(node);
+  const auto begun = co_await begin_maintenance(node, time);
+  const bool is_held = begun && time == kLongMaintenance && !is_evicted(node);
   co_await pause(rng_.between({}, 2s));
   if (!ring_.serving(node)) co_return;
   ring_.host(node).crash();

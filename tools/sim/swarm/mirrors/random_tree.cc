@@ -94,9 +94,9 @@ awaitable<Result<void>> change_attributes(FileSystem& files, Rng& rng, Ino ino) 
   }
   if (kind == 0) co_return co_await files.set_xattr(ino, pick(rng, names), random_acl(rng), SetXattr::any);
   if (kind == 1) co_return co_await files.remove_xattr(ino, pick(rng, names));
-  CO_TRY_VOID(co_await files.set_attributes(ino, kind == 2
-                                                     ? SetAttributes{.mode = number, .uid = number, .gid = number / 2}
-                                                     : SetAttributes{.flags = pick(rng, kFlags)}));
+  const auto set = kind == 2 ? SetAttributes{.mode = number, .uid = number, .gid = number / 2}
+                             : SetAttributes{.flags = pick(rng, kFlags)};
+  CO_TRY_VOID(co_await files.set_attributes(ino, set));
   co_return Result<void>();
 }
 
