@@ -111,7 +111,7 @@ constexpr Plant kPlants[] = {
     {Defect::replay_ignores_conflicts, 1, "N5", "beginnings"},
 };
 INSTANTIATE_TEST_SUITE_P(Sim, Planted, testing::ValuesIn(kPlants),
-                         [](const auto& info) { return std::string(name_of(info.param.defect)); });
+                         [](const auto& test) { return std::string(name_of(test.param.defect)); });
 
 }  // namespace
 }  // namespace chordfs

@@ -5,8 +5,11 @@ add_test(NAME lint_includes COMMAND ${CHORDFS_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR
 add_test(NAME lint_includes_self_test COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_includes_test.py)
 add_test(NAME lint_citations COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_citations.py ${PROJECT_SOURCE_DIR})
 add_test(NAME lint_citations_self_test COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_citations_test.py)
+add_test(NAME lint_awaits COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_awaits.py ${PROJECT_SOURCE_DIR})
+add_test(NAME lint_awaits_self_test COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_awaits_test.py)
 add_test(NAME lint_format COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_format.sh)
-set_tests_properties(lint_includes lint_includes_self_test lint_citations lint_citations_self_test lint_format PROPERTIES LABELS lint)
+set_tests_properties(lint_includes lint_includes_self_test lint_citations lint_citations_self_test lint_awaits
+  lint_awaits_self_test lint_format PROPERTIES LABELS lint)
 
 foreach(linter shellcheck flake8 mypy)
   add_test(NAME lint_${linter} COMMAND ${CHORDFS_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_scripts.py ${linter})

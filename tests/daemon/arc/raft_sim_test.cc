@@ -104,7 +104,7 @@ INSTANTIATE_TEST_SUITE_P(RaftSim, Planted,
                                          Defect::pre_vote_does_not_teach, Defect::append_before_joint_commits,
                                          Defect::applied_before_commit, Defect::amnesia_after_wipe,
                                          Defect::leases_not_waited_out),
-                         [](const auto& info) { return std::string(name_of(info.param)); });
+                         [](const auto& test) { return std::string(name_of(test.param)); });
 
 TEST(RaftSim, by_hand) {
   const char* seeds = std::getenv("CHORDFS_SEEDS");

@@ -71,7 +71,7 @@ class DiskContract : public testing::TestWithParam<MakeDiskPlace> {
 };
 
 INSTANTIATE_TEST_SUITE_P(Disk, DiskContract, testing::Values(&real_disk_place, &sim_disk_place),
-                         [](const auto& info) { return info.index == 0 ? "Real" : "Sim"; });
+                         [](const auto& test) { return test.index == 0 ? "Real" : "Sim"; });
 
 TEST_P(DiskContract, EmptyAtFirst) {
   EXPECT_TRUE(contents(runtime, *disk).empty());

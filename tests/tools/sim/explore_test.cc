@@ -38,7 +38,7 @@ TEST_P(Histories, DoNotBreakOurs) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Chord, Histories, testing::ValuesIn(breaking_histories()),
-                         [](const auto& info) { return std::string(info.param.name); });
+                         [](const auto& test) { return std::string(test.param.name); });
 
 TEST(ExplorePublished, FindsThatItBreaksForGood) {
   for (bool alive_check : {false, true}) {
@@ -95,7 +95,7 @@ TEST_P(Planted, IsFoundAmongMembers) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Members, Planted, testing::ValuesIn(found_in_members().begin(), found_in_members().end()),
-                         [](const auto& info) { return std::string(name_of(info.param.defect)); });
+                         [](const auto& test) { return std::string(name_of(test.param.defect)); });
 
 }  // namespace
 }  // namespace chordfs

@@ -145,7 +145,8 @@ void measure(RingBed& bed, double failed, std::size_t lookups, FailureResult& in
     into.milliseconds.add(std::chrono::duration<double, std::milli>(route.ended - route.began).count());
   };
   for (std::size_t i = 0; i < lookups; ++i) {
-    bed.look_up(living[world.rng().below(living.size())], Id::hash(fmt::format("key {}", world.rng().next())), done);
+    const auto from = living[world.rng().below(living.size())];
+    bed.look_up(from, Id::hash(fmt::format("key {}", world.rng().next())), done);
     world.run_for(kMeasuredFor / static_cast<std::int64_t>(lookups));
   }
   world.run_until([&] { return bed.lookups_open() == 0; }, 60s);

@@ -55,7 +55,8 @@ void run_speed(const ExperimentOptions& options, Report& report) {
     if (route.found) hops.add(static_cast<double>(route.found->hops.size()));
   };
   for (std::size_t i = 0; i < lookups; ++i) {
-    bed.look_up(world.rng().below(nodes), Id::from_top(world.rng().next()), done);
+    const auto from = world.rng().below(nodes);
+    bed.look_up(from, Id::from_top(world.rng().next()), done);
     if (i % kAtOnce == kAtOnce - 1) {
       world.run_for(10ms);
       progress.at(1 + static_cast<double>(i) / static_cast<double>(lookups));

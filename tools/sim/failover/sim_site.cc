@@ -112,7 +112,8 @@ awaitable<Result<swarm::TreeImage>> SimSite::image(std::string snapshot) {
 }
 
 awaitable<Result<Sender>> SimSite::issue_key() {
-  const Sender sender{.role = Role::ro, .key = Uuid(rng_.next(), rng_.next()), .name = "mirror"};
+  const auto high = rng_.next();
+  const Sender sender{.role = Role::ro, .key = Uuid(high, rng_.next()), .name = "mirror"};
   wire::Operation operation;
   auto& member = *operation.mutable_keys()->mutable_add();
   member.set_key(sender.key.bytes());

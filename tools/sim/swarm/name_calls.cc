@@ -302,7 +302,8 @@ awaitable<void> Program::list(Directory& directory) {
   const InodeLock locked(client_, directory.ino);
   if (!locked) co_return;
   const auto begun = reserved_since_ = begin(fmt::format("list {:x}", directory.ino));
-  const auto entries = co_await list_entries(client_, directory.ino, log_uniform(rng_, 1, 1000), rng_.chance(0.5));
+  const auto page_size = log_uniform(rng_, 1, 1000);
+  const auto entries = co_await list_entries(client_, directory.ino, page_size, rng_.chance(0.5));
   if (is_gone(directory, entries.code()) || !ok(entries)) co_return;
   for (auto& entry : directory.entries) {
     const auto found = std::ranges::find(*entries, entry.name, &DirectoryEntry::name);

@@ -76,8 +76,10 @@ awaitable<void> Technician::carry_out(Chore chore, Index node) {
       co_return co_await sicken_data_disk(node, VolumeState::hung);
     case Chore::hung_first_disk:
       co_return co_await delay_first_disk(node, rng_.between(2s, 24s), 1s);
-    case Chore::slow_first_disk:
-      co_return co_await delay_first_disk(node, rng_.between(150ms, 400ms), rng_.between(1s, 6s));
+    case Chore::slow_first_disk: {
+      const auto delay = rng_.between(150ms, 400ms);
+      co_return co_await delay_first_disk(node, delay, rng_.between(1s, 6s));
+    }
     case Chore::replace_first_disk:
       co_return co_await replace_first_disk(node);
     case Chore::roll_back:
@@ -235,7 +237,8 @@ awaitable<void> Technician::rot_metadata(Index node) {
                                    });
   if (records.empty()) co_return;
   const auto mild = rng_.chance(0.6) ? Rot::flipped_bit : Rot::extra_record;
-  ring_.rot(node, pick(rng_, records), rng_.chance(0.3) && may_destroy() ? Rot::damaged_table : mild);
+  const auto& record = pick(rng_, records);
+  ring_.rot(node, record, rng_.chance(0.3) && may_destroy() ? Rot::damaged_table : mild);
   run_.rotten_until[arc->number] = kNever;
   const auto is_healed = [&] { return !ring_.disk(node).has_rot() || !arc->raft || ring_.gone(node); };
   for (const auto until = ring_.world().now() + kHealedWithin; !is_healed(); co_await pause(100ms))

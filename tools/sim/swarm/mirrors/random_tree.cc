@@ -92,7 +92,10 @@ awaitable<Result<void>> change_attributes(FileSystem& files, Rng& rng, Ino ino) 
     CO_TRY_VOID(co_await files.set_attributes(ino, {.mode = pick(rng, kModes)}));
     co_return Result<void>();
   }
-  if (kind == 0) co_return co_await files.set_xattr(ino, pick(rng, names), random_acl(rng), SetXattr::any);
+  if (kind == 0) {
+    const auto& name = pick(rng, names);
+    co_return co_await files.set_xattr(ino, name, random_acl(rng), SetXattr::any);
+  }
   if (kind == 1) co_return co_await files.remove_xattr(ino, pick(rng, names));
   const auto set = kind == 2 ? SetAttributes{.mode = number, .uid = number, .gid = number / 2}
                              : SetAttributes{.flags = pick(rng, kFlags)};
