@@ -360,9 +360,10 @@ awaitable<void> Coherence::flush_recalled(std::shared_ptr<InodeState> inode, std
 
 /// In the end this succeeds, or the arc refuses the data for good, because it has let another mount write.
 awaitable<void> Coherence::commit_acknowledged(std::shared_ptr<InodeState> inode) {
-  while (inode->writer.is_recalled() && inode->writing.unsent().owes() && !core_.tasks.stopping())
+  while (inode->writer.is_recalled() && inode->writing.unsent().owes() && !core_.tasks.stopping()) {
     const auto done = co_await writes_.commit(inode, WriteBehind::After::recall);
-  if (!done && inode->writing.unsent().owes()) co_await core_.runtime().sleep(kCommitAgainAfter);
+    if (!done && inode->writing.unsent().owes()) co_await core_.runtime().sleep(kCommitAgainAfter);
+  }
 }
 
 awaitable<void> Coherence::release_when_idle(std::shared_ptr<InodeState> inode) {
@@ -373,8 +374,8 @@ awaitable<void> Coherence::release_when_idle(std::shared_ptr<InodeState> inode) 
     const auto until = runtime.now() + kExtendedHoldMax;
     // After a long turn of the event loop, the timer may come before a write that has been waiting. So it looks twice.
     for (int idle_looks = 0; idle_looks < 2;) {
-      const auto pause = idle_looks == 0 ? kWriterIdleAfter : kWriterIdleAfter / 4;
-      co_await runtime.sleep(pause);
+      const auto look_after = idle_looks == 0 ? kWriterIdleAfter : kWriterIdleAfter / 4;
+      co_await runtime.sleep(look_after);
       if (runtime.now() >= until || !core_.writers.may_write_behind(*inode)) co_return;
       const auto pause =
           fits_commit(inode->writing.unsent().last_write_bytes()) ? kWriterIdleAfter : kBulkWriterIdleAfter;
