@@ -106,7 +106,7 @@ awaitable<Result<void>> salvage(Model& model, Mount& mount, Ino dir) {
     if (is_sound && entry.type == wire::FILE_DIRECTORY) {
       const bool is_met = model.is_directory(entry.ino) && !model.directory(entry.ino).is_damaged;
       is_sound = false;
-      if (!is_met) is_sound = co_await salvage(model, mount, entry.ino);
+      if (!is_met) is_sound = (co_await salvage(model, mount, entry.ino)).has_value();
     } else if (is_sound) {
       const auto bytes = co_await audit_file(model, mount, entry.ino, std::nullopt);
       if (bytes) model.adopt(model.file(entry.ino), bytes->view());
