@@ -41,7 +41,8 @@ fi
 archive=${1-$("$root/packaging/build-packages.sh" --arch "$architecture" | tee >(cat >&2) | grep '\.tar\.xz$' | tail -n 1)}
 
 # The image has no loader cache, and the machine's may name libraries that are not Debian's.
-emulator=() ldd=(ld.so --inhibit-cache --list) strip=strip
+loader=$(readelf --string-dump=.interp /bin/sh | grep -o '/.*')
+emulator=() ldd=("$loader" --inhibit-cache --list) strip=strip
 if [ -n "$sysroot" ]; then
   "$root/packaging/arm64/sysroot.sh"
   emulator=("$root/packaging/arm64/run.sh")

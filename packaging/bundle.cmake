@@ -33,7 +33,9 @@ foreach(library IN LISTS bundled LIBSTDCXX)
     FILE_PERMISSIONS OWNER_READ OWNER_WRITE GROUP_READ WORLD_READ TYPE FILE)
 endforeach()
 
-# The compiler's C++ library may come with 20 MB of debug information.
+# The compiler's C++ library may come with 20 MB of debug information, and with a run path. That path would lead out of the
+# installation, perhaps into a directory in which anybody may put a library.
+file(RPATH_REMOVE FILE ${prefix}/lib/chordfs/libstdc++.so.6)
 execute_process(COMMAND ${STRIP} --strip-unneeded ${prefix}/lib/chordfs/libstdc++.so.6 COMMAND_ERROR_IS_FATAL ANY)
 
 # dpkg may know a file under /lib or under /usr/lib, so the patterns name only its last directory. Two libraries are headers.

@@ -26,6 +26,8 @@ chordfs_protoc(protocol/state generated)
 add_library(chordfs_csi_messages STATIC ${generated})
 # A test build does not wait for the stubs to be optimized.
 target_compile_options(chordfs_csi_messages PRIVATE $<$<BOOL:${CHORDFS_TESTS}>:-O0> -w)
+# Debian's Abseil includes <ciso646>, which answers with a #warning.
+target_compile_options(chordfs_csi_messages INTERFACE -Wno-cpp)
 target_link_libraries(chordfs_csi_messages PUBLIC chordfs_options protobuf::libprotobuf
   ${CHORDFS_GRPC} ${CHORDFS_GPR} ${CHORDFS_ABSL_SYNCHRONIZATION})
 

@@ -5,7 +5,8 @@
 
 GCC moves every temporary and every co_await of such an expression in front of it, even out of an operand of ?:, && or ||
 that must not be evaluated. So `co_return done ? ok : co_await erase()` always erases. The temporaries in the range of a
-`for` leak if its co_await throws. In both cases a statement of its own is the remedy.
+`for` leak if its co_await throws. And `co_await p->send(std::move(p))` moves p before it reads p. In each case a statement
+of its own is the remedy.
 
 These forms are allowed, and tests/proto/base/await_test.cc shows that the compiler gets them right:
 
@@ -13,6 +14,8 @@ These forms are allowed, and tests/proto/base/await_test.cc shows that the compi
     const bool x = a && co_await b;
     auto x = a ? co_await b : c;         also as the expression of CO_TRY and CO_TRY_VOID
     co_await f(a ? b : 0);               if the operands are only names and literals
+
+If `a` makes a temporary with a destructor, GCC crashes in lower_stmt. That needs no lint, and has the same remedy.
 """
 
 import dataclasses
@@ -28,7 +31,7 @@ CONDITIONALS = ("?", "&&", "||")
 HEADS = ("if", "while", "for", "switch")
 # To evaluate these tokens needlessly does no harm: they call nothing and follow no pointer. `<` may open a template's arguments.
 HARMLESS = re.compile(r"""(?!co_await$)\w+|\d.*|["'].*|\.|::|[=!<>]=|[>!+?:|-]|&&|\|\|""", re.S)
-OPERAND = "GCC miscompiles this ?:, && or || beside co_await: use a statement of its own"
+OPERAND = "GCC miscompiles this ?:, &&, || or std::move beside co_await: use a statement of its own"
 RANGE = "GCC miscompiles co_await in the range of a for: give its result a name first"
 
 
@@ -96,8 +99,24 @@ def has_conditional_operand(tokens: list[Token]) -> bool:
     return any(not token.is_block() and has_conditional_operand(token.inside) for token in tokens)
 
 
+def text_of(tokens: list[Token]) -> str:
+    return " ".join(token.text if token.is_block() or token.text not in CLOSING
+                    else f"{token.text} {text_of(token.inside)} {CLOSING[token.text]}" for token in tokens)
+
+
+def uses_what_it_moves(tokens: list[Token]) -> bool:
+    """A name before `=` is assigned, designated or captured, and so is not read."""
+    text = text_of(split(tokens, "=")[-1])
+    moved = re.findall(r"std :: move \( (?:\* )?(\w+(?: (?:\.|->) \w+)*) \)", text)
+    return any(len(re.findall(rf"(?<![.>:] )(?<!\S){re.escape(name)}(?!\S| [=(] )", text)) > 1 for name in moved)
+
+
+def is_misordered(tokens: list[Token]) -> bool:
+    return has_conditional_operand(tokens) or uses_what_it_moves(tokens)
+
+
 def is_wrong(tokens: list[Token]) -> bool:
-    return awaits(tokens) and has_conditional_operand(tokens)
+    return awaits(tokens) and is_misordered(tokens)
 
 
 def is_wrong_condition(tokens: list[Token]) -> bool:
@@ -113,7 +132,7 @@ def is_wrong_condition(tokens: list[Token]) -> bool:
 def is_wrong_initializer(tokens: list[Token]) -> bool:
     condition, *branches = split(tokens, "?", ":")
     if len(branches) == 2 and not awaits(condition):
-        return awaits(tokens) and any(map(has_conditional_operand, branches))
+        return awaits(tokens) and any(map(is_misordered, branches))
     return is_wrong_condition(tokens)
 
 

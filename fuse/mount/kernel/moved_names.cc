@@ -85,7 +85,6 @@ awaitable<MovedNames::Answer> MovedNames::check(wire::Attr attr, Name place, pid
     } else {
       inodes_.removed(name);
       const OneShot<Nothing> done;
-      is_dropped = false;
       if (name.dir != place.dir) {
         tasks_.spawn("invalidate a moved directory", invalidate(name, done));
         is_dropped = (co_await done.wait_for(files_.client().runtime(), kInvalidatedWithin)).has_value();

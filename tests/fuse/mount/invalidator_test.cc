@@ -96,8 +96,8 @@ struct InvalidatorTest : testing::Test {
   void run(awaitable<void> task) { run_to_end(io, std::move(task)); }
   void drop(Ino ino) { run(invalidator.drop_pages(ino)); }
 
-  /// Is still under way after a while, and ends after `news`.
-  void drop_once(const std::function<void()>& news) {
+  /// Is still under way after a while, and ends after `event`.
+  void drop_once(const std::function<void()>& event) {
     run([](InvalidatorTest& test, const std::function<void()>& news) -> awaitable<void> {
       bool dropped = false;
       asio::co_spawn(
@@ -107,7 +107,7 @@ struct InvalidatorTest : testing::Test {
       EXPECT_FALSE(dropped);
       news();
       while (!dropped) co_await test.runtime.sleep(1ms);
-    }(*this, news));
+    }(*this, event));
   }
 
   asio::io_context io;

@@ -54,6 +54,9 @@ printf 'port = "many"\n' >"$work/wrong.toml"
 refused many
 
 cmake --install "$bin/.." --prefix "$work/prefix" >"$work/log/install"
+if find "$work/prefix" -path '*/lib/chordfs/*' -exec readelf --dynamic {} + | grep -E 'RPATH|RUNPATH'; then
+  fail "a bundled library looks for others outside the installation"
+fi
 gzip -dc "$work/prefix/share/man/man1/chordfs-put.1.gz" | contains "^chordfs-put .- Copies a file" || fail "no page for chordfs put"
 diff -r "$root/packaging/manual" "$work/prefix/share/doc/chordfs/manual"
 # A build with the system's libraries, such as one with sanitizers, bundles none.

@@ -96,7 +96,7 @@ std::vector<std::string> names() {
 }
 
 INSTANTIATE_TEST_SUITE_P(Experiments, Quick, testing::ValuesIn(names()), [](const auto& test) {
-  std::string name = info.param;
+  std::string name = test.param;
   std::ranges::replace(name, '-', '_');
   return name;
 });

@@ -112,7 +112,8 @@ class Churn {
   }
   void ask() {
     bed_.world().after(gap(asks_, setting_.lookups_a_second), [this] {
-      bed_.look_up(somebody(asks_), Id::hash(fmt::format("key {}", asks_.next())),
+      const auto from = somebody(asks_);
+      bed_.look_up(from, Id::hash(fmt::format("key {}", asks_.next())),
                    [this](const RingBed::Route& route) { judge(route); });
       ask();
     });

@@ -104,7 +104,10 @@ awaitable<void> Program::make(Call call) {
       ok(co_await invoke([this](FileSystem& files, CallNumber) { return files.usage(run_.top); }));
       co_return;
     default:
-      if (open_.empty()) co_return co_await on_entry(rng_.chance(0.5) ? open : create, any_entry());
+      if (open_.empty()) {
+        const auto opening = rng_.chance(0.5) ? open : create;
+        co_return co_await on_entry(opening, any_entry());
+      }
       auto& chosen = rng_.chance(0.5) ? open_.back() : pick(rng_, open_);
       if (chosen.file->is_log) {
         co_await on_log(call, chosen);
