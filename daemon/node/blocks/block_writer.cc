@@ -183,10 +183,13 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
           put, [&](NodeIndex node, State state) { return state != State::full && !peers_.is_down(*put.table, node); }))
     return refusal(put.count(State::full) > 0 ? Errc::disk_full : Errc::unavailable, "are down or full");
   const auto has_space = [&](NodeIndex node, State state) {
-    return state != State::full && (state == State::stored || !put.without_disk.contains(node));
+    return state != State::full && !put.without_disk.contains(node);
   };
-  if (put.count(State::full) > 0 && !is_quorum(put, has_space))
+  if (put.count(State::full) > 0 && !is_quorum(put, has_space)) {
+    // The client looks for a bucket without these holders, too.
+    for (const auto node : put.without_disk) put.full.push_back(put.table->nodes[node].peer());
     return refusal(Errc::disk_full, "are full or have failed disks");
+  }
   // Replicas can stand in for fragments, so a coded put does not wait until a silent holder has become a suspect.
   const auto may_store = [&](NodeIndex node, State state) {
     return state == State::stored ||
@@ -296,6 +299,7 @@ awaitable<Result<Reply>> BlockWriter::write(std::shared_ptr<Put> put, ShardPlace
 awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard) {
   const auto& peer = put->table->nodes[place.node].peer();
   auto& state = put->states[place.node];
+  auto last_code = Errc::ok;
   for (auto timeout = kReplicaTimeoutFirst; !put->result; co_await runtime_.sleep(kReplicaRetry)) {
     if (is_spared(*put, place.node)) {
       REACHED("put spares a slow holder");
@@ -307,8 +311,11 @@ awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, Bl
       lags_.erase(peer.node());
     else if (reply || code == Errc::timed_out)
       note_lag(*put, peer.node());
-    const bool has_lost_disk = code == Errc::io_error && put->without_disk.insert(place.node).second;
-    if (code == Errc::disk_full || has_lost_disk || (reply && !reply->header.full().empty())) put->full.push_back(peer);
+    if (std::exchange(last_code, code) == Errc::io_error && code == Errc::io_error)
+      put->without_disk.insert(place.node);
+    else
+      put->without_disk.erase(place.node);
+    if (code == Errc::disk_full || (reply && !reply->header.full().empty())) put->full.push_back(peer);
     if (!put->result &&
         (code == Errc::not_owner || code == Errc::stale || code == Errc::corrupt || code == Errc::exists))
       put->result = Result<void>(reply.error());

@@ -67,7 +67,7 @@ class BlockWriter {
     std::optional<Time> quorum_at = {};
     Time moved_at = began;  ///< Bytes last moved to one of its holders then.
     std::optional<Chain> chain = {};
-    std::set<NodeIndex> without_disk = {};  ///< These holders have answered with an I/O error.
+    std::set<NodeIndex> without_disk = {};  ///< These holders have answered twice in a row with an I/O error.
 
     std::size_t count(State state) const;
   };

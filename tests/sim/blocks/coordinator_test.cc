@@ -28,7 +28,8 @@ class MockHolders : public StoreBed, public Transport {
     runtime.run(client.stop());
   }
 
-  /// Each new node has a letter. f: full, o: out and down, e: fails once, l: lags, s: slow, -: sound.
+  /// Each new node has a letter. f: full, o: out and down, e: fails once, x: fails always, l: lags, s: slow,
+  /// -: sound.
   void set_holders(const std::string& letters, Layout layout = {}) {
     states = letters;
     table = std::make_shared<PlacementTable>();
@@ -62,7 +63,7 @@ class MockHolders : public StoreBed, public Transport {
     co_await runtime.sleep(std::min(delay, timeout));
     if (delay > timeout) co_return Error{Errc::timed_out, "slow"};
     if (state == 'e') states[to.port] = '-';
-    if (state == 'e' || state == 'f')
+    if (state == 'e' || state == 'x' || state == 'f')
       co_return error_reply({state == 'f' ? Errc::disk_full : Errc::io_error, "injected"});
     script(to.port, request.header, reply);
     co_return reply;
@@ -107,6 +108,7 @@ TEST_F(MockHolders, AWriteNeedsTheQuorumOfItsLayoutAndReportsWhoHasMissedIt) {
                                           {"--fff", {}, "disk_full", {}},
                                           {"---oooo", {}, "unavailable", {}},
                                           {"-ef", {}, "replicas", {2}},
+                                          {"-xf", {}, "disk_full", {}},
                                           {"-so", {}, "replicas", {2}},
                                           {"--s", {}, "replicas", {2}},
                                           {"-----o", {4, 2}, "fragments", {5}},
