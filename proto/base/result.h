@@ -53,7 +53,7 @@ enum class Errc : std::uint16_t {
   interrupted = 57,     ///< EINTR: the program was sent a signal while it waited
   no_locks = 58,        ///< ENOLCK: too many locks on one file
   over_quota = 70,      ///< EDQUOT
-  read_only = 71,       ///< EROFS: it is in a snapshot
+  read_only = 71,       ///< EROFS: it is in a snapshot. Also a put's holders have failed disks · use another bucket
 
   // Between client and tree; programs never see these.
   stale = 60,           ///< tree: what the caller expected is no longer so · did not happen · read again, plan again

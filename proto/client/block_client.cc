@@ -41,7 +41,13 @@ constexpr std::size_t kTableBytesPerNode = sizeof(std::shared_ptr<void>);
 /// Returns true for an error that another node would report as well.
 bool is_verdict(Errc code) {
   return code == Errc::no_block || code == Errc::corrupt || code == Errc::stale || code == Errc::disk_full ||
-         code == Errc::exists || code == Errc::session_closed || code == Errc::cancelled;
+         code == Errc::read_only || code == Errc::exists || code == Errc::session_closed || code == Errc::cancelled;
+}
+
+/// To a program, holders whose disks have failed are an outage and not a read-only filesystem.
+Result<Reply> unavailable_if_diskless(Result<Reply> reply) {
+  if (reply.code() == Errc::read_only) reply.error().code = Errc::unavailable;
+  return reply;
 }
 
 PeerHealth::Transfer transfer_of(const Request& request) {
@@ -233,7 +239,8 @@ awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents
   put.set_block(std::move(block));
   request.payload = std::move(contents);
   const auto bytes = request.payload.size();
-  CO_TRY_VOID(co_await call(request, put, ranked(route_for(id, put.block(), bytes), PeerHealth::Transfer::put, bytes)));
+  CO_TRY_VOID(unavailable_if_diskless(
+      co_await call(request, put, ranked(route_for(id, put.block(), bytes), PeerHealth::Transfer::put, bytes))));
   co_return Result<void>();
 }
 
@@ -328,8 +335,8 @@ awaitable<Result<std::uint32_t>> BlockClient::copy_block(std::string block, std:
   put.set_table(id.number());
   put.set_block(std::move(block));
   *put.mutable_from() = part_of(client_.table_of_block(from), from, offset, length);
-  CO_TRY(auto reply,
-         co_await call(request, put, ranked(route_for(id, put.block(), length), PeerHealth::Transfer::put, length)));
+  CO_TRY(auto reply, unavailable_if_diskless(co_await call(
+                         request, put, ranked(route_for(id, put.block(), length), PeerHealth::Transfer::put, length))));
   co_return reply.header.block().crc();
 }
 

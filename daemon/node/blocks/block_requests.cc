@@ -42,6 +42,11 @@ void describe(BlockStore::Listed stored, wire::BucketsReply::Block& listed) {
   listed.set_length(stored.entry.length);
   listed.set_missing(!stored.is_held);
 }
+
+/// These refusals bring the table, with which the writer chooses another bucket.
+bool needs_other_holders(Errc code) {
+  return code == Errc::disk_full || code == Errc::read_only;
+}
 }  // namespace
 
 Result<void> BlockService::check(TableId id, std::string_view block) const {
@@ -127,9 +132,14 @@ awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes conte
                                   : BlockPart::whole(std::move(contents), put.crc());
   const auto priority = priority_from_number(put.priority());
   const auto block_length = part.block_length;
+  const auto& disks = store_.disks();
+  const std::string tag(disks.tag_of(table_in(put)));
   auto storing = deleter_.store_unless_deleted({table_in(put), put.block(), shard}, std::move(part), priority);
   if (priority == Priority::user) {
-    CO_TRY_VOID(co_await tables_.under_epoch(table_in(put), std::move(storing)));
+    auto stored = co_await tables_.under_epoch(table_in(put), std::move(storing));
+    // Unlike an I/O error, this tells the coordinator that a retry will not help.
+    if (stored.code() == Errc::io_error && !disks.has_disk_for(tag)) stored.error().code = Errc::read_only;
+    CO_TRY_VOID(std::move(stored));
     // The node may have been evicted while its disk hung, and then no comparison has waited for this put.
     if (const auto& newest = tables_.known(table_in(put));
         newest && std::ranges::count(newest->row_of(put.block()).listed(), peers_.self_in(*newest)) == 0)
@@ -146,10 +156,8 @@ awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes conte
   }
   Reply reply;
   // Clients hear of it while the blocks that they have under way still fit.
-  const auto& disks = store_.disks();
-  if (const auto tag = disks.tag_of(table_in(put)); arcs_.disk_space().room != Room::blocks ||
-                                                    disks.left_below_limit() < kBlockBytesMax ||
-                                                    (!tag.empty() && disks.free(tag) == 0))
+  if (arcs_.disk_space().room != Room::blocks || disks.left_below_limit() < kBlockBytesMax ||
+      (!tag.empty() && disks.free(tag) == 0))
     *reply.header.add_full() = options_.self;
   co_return reply;
 }
@@ -180,7 +188,7 @@ awaitable<Result<Reply>> BlockService::put_with(TablePtr table, wire::PutBlock p
     co_return co_await forward(std::move(table), std::move(put), std::move(contents));
   }
   const auto outcome = co_await writer_.put(std::move(table), put.block(), std::move(contents), put.crc());
-  if (!outcome.result && outcome.result.code() != Errc::disk_full) co_return outcome.result.error();
+  if (!outcome.result && !needs_other_holders(outcome.result.code())) co_return outcome.result.error();
   auto reply = outcome.result ? Reply() : error_reply(outcome.result.error());
   reply.header.mutable_full()->Add(outcome.full.begin(), outcome.full.end());
   if (!outcome.full.empty()) reply.header.set_full_class(table_in(put).storage_class());
@@ -197,7 +205,7 @@ awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock pu
     Request request{.header = {}, .payload = contents};
     *request.header.mutable_put_block() = put;
     auto reply = co_await peers_.call(*table, holder, std::move(request), kForwardTimeout);
-    if (reply.code() == Errc::disk_full) co_return error_reply(reply.error());
+    if (needs_other_holders(reply.code())) co_return error_reply(reply.error());
     // A holder that was cut off until a moment ago still believes that the others are down.
     if (reply.code() == Errc::unavailable)
       refusal = reply.error();

@@ -185,10 +185,12 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
   const auto has_space = [&](NodeIndex node, State state) {
     return state != State::full && !put.without_disk.contains(node);
   };
-  if (put.count(State::full) > 0 && !is_quorum(put, has_space)) {
+  if (!is_quorum(put, has_space) && (put.count(State::full) > 0 || has_other_holders(put))) {
     // The client looks for a bucket without these holders, too.
     for (const auto node : put.without_disk) put.full.push_back(put.table->nodes[node].peer());
-    return refusal(Errc::disk_full, "are full or have failed disks");
+    // Failed disks alone are no lack of space, for which the trash would be purged.
+    return put.count(State::full) > 0 ? refusal(Errc::disk_full, "are full or have failed disks")
+                                      : refusal(Errc::read_only, "have failed disks");
   }
   // Replicas can stand in for fragments, so a coded put does not wait until a silent holder has become a suspect.
   const auto may_store = [&](NodeIndex node, State state) {
@@ -199,6 +201,15 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
   if (runtime_.now() - put.moved_at >= (put.layout.is_coded() ? kCodedPutTimeout : kPutTimeout))
     return refusal(Errc::timed_out, "are too slow");
   return std::nullopt;
+}
+
+/// Mounts before version 0.5 would not understand the refusal, and write only to the default class. A coded put turns
+/// to replicas first.
+bool BlockWriter::has_other_holders(const Put& put) {
+  const auto has_disks = [&](const BucketRow& row) {
+    return std::ranges::none_of(row.holders(), [&](NodeIndex node) { return put.without_disk.contains(node); });
+  };
+  return !put.table->id.is_default() && !put.layout.is_coded() && std::ranges::any_of(put.table->rows, has_disks);
 }
 
 bool BlockWriter::is_on_full_link(const Put& put, NodeIndex node) {
@@ -299,7 +310,6 @@ awaitable<Result<Reply>> BlockWriter::write(std::shared_ptr<Put> put, ShardPlace
 awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, BlockPart shard) {
   const auto& peer = put->table->nodes[place.node].peer();
   auto& state = put->states[place.node];
-  auto last_code = Errc::ok;
   for (auto timeout = kReplicaTimeoutFirst; !put->result; co_await runtime_.sleep(kReplicaRetry)) {
     if (is_spared(*put, place.node)) {
       REACHED("put spares a slow holder");
@@ -311,7 +321,7 @@ awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, Bl
       lags_.erase(peer.node());
     else if (reply || code == Errc::timed_out)
       note_lag(*put, peer.node());
-    if (std::exchange(last_code, code) == Errc::io_error && code == Errc::io_error)
+    if (code == Errc::read_only)
       put->without_disk.insert(place.node);
     else
       put->without_disk.erase(place.node);

@@ -67,7 +67,7 @@ class BlockWriter {
     std::optional<Time> quorum_at = {};
     Time moved_at = began;  ///< Bytes last moved to one of its holders then.
     std::optional<Chain> chain = {};
-    std::set<NodeIndex> without_disk = {};  ///< These holders have answered twice in a row with an I/O error.
+    std::set<NodeIndex> without_disk = {};  ///< These holders have no writable disk for the block's class.
 
     std::size_t count(State state) const;
   };
@@ -91,6 +91,8 @@ class BlockWriter {
   /// Returns true if a quorum of the holders is among those that `counts` accepts.
   bool is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const;
   std::optional<Result<void>> verdict(Put& put);
+  /// Returns true if the block could avoid the failed disks under another identifier.
+  static bool has_other_holders(const Put& put);
   /// Returns true if the holder is late because all links are full, where any may be the last.
   bool is_on_full_link(const Put& put, NodeIndex node);
   bool is_lagging(const Put& put, NodeIndex node);

@@ -28,7 +28,7 @@ class MockHolders : public StoreBed, public Transport {
     runtime.run(client.stop());
   }
 
-  /// Each new node has a letter. f: full, o: out and down, e: fails once, x: fails always, l: lags, s: slow,
+  /// Each new node has a letter. f: full, o: out and down, e: fails once, x: has no disk, l: lags, s: slow,
   /// -: sound.
   void set_holders(const std::string& letters, Layout layout = {}) {
     states = letters;
@@ -63,7 +63,8 @@ class MockHolders : public StoreBed, public Transport {
     co_await runtime.sleep(std::min(delay, timeout));
     if (delay > timeout) co_return Error{Errc::timed_out, "slow"};
     if (state == 'e') states[to.port] = '-';
-    if (state == 'e' || state == 'x' || state == 'f')
+    if (state == 'x') co_return error_reply({Errc::read_only, "injected"});
+    if (state == 'e' || state == 'f')
       co_return error_reply({state == 'f' ? Errc::disk_full : Errc::io_error, "injected"});
     script(to.port, request.header, reply);
     co_return reply;
