@@ -55,7 +55,8 @@ if(CHORDFS_COMPILER_MALLOC)
 endif()
 find_program(CCACHE ccache)
 if(CCACHE)
-  list(APPEND CMAKE_CXX_COMPILER_LAUNCHER CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
+  # In depend mode a miss does not run the preprocessor a second time.
+  list(APPEND CMAKE_CXX_COMPILER_LAUNCHER CCACHE_DEPEND=1 CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
 endif()
 
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
