@@ -77,7 +77,7 @@ struct Surroundings {
 Surroundings surroundings_of(const fs::path& data) {
   auto mount = mount_point_of(data);
   // Such a path would break the note's lines.
-  if (mount.string().find('\n') != std::string::npos) mount = mount.root_path();
+  if (mount.string().contains('\n')) mount = mount.root_path();
   return {identity_of(data.parent_path()), file_system_of(mount).identity, mount.string()};
 }
 

@@ -122,7 +122,7 @@ awaitable<Result<std::vector<Endpoint>>> doors_of(std::string ring, Runtime& run
 bool is_plain(const Endpoint& at) {
   return !at.host.empty() && at.host.size() <= kHostBytesMax && std::ranges::all_of(at.host, [](char c) {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-           std::string_view(".:-_%").find(c) != std::string_view::npos;
+           std::string_view(".:-_%").contains(c);
   });
 }
 

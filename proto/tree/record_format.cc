@@ -52,7 +52,7 @@ bool is_placement(std::string_view value) {
 }
 
 bool is_prepared(std::string_view value) {
-  if (value.empty() || std::string_view("PCA").find(value[0]) == std::string_view::npos) return false;
+  if (value.empty() || !std::string_view("PCA").contains(value[0])) return false;
   return is<wire::Part>(value.substr(1));
 }
 

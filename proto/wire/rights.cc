@@ -196,7 +196,7 @@ std::optional<Role> parse_role(std::string_view name) {
 bool is_member_name(std::string_view name) {
   const auto fits = [](char c) {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-           std::string_view(".:_%@-").find(c) != std::string_view::npos;
+           std::string_view(".:_%@-").contains(c);
   };
   return !name.empty() && name.size() <= kMemberNameBytesMax && name.front() != '-' && std::ranges::all_of(name, fits);
 }

@@ -271,7 +271,7 @@ TEST_F(SharingBudgets, AWriteUnderALockIsSeenBesideAnUnlockedWriterOfTheSameMoun
     }
     const auto acknowledged = written;
     CO_TRY(const auto seen, co_await program.files.read(program.handle, 0, 9));
-    if (acknowledged > 0) EXPECT_GE(std::atoi(std::string(seen.view()).c_str()), acknowledged);
+    if (acknowledged > 0) EXPECT_GE(std::stoi(std::string(seen.view())), acknowledged);
     co_return Result<void>();
   });
   EXPECT_GT(written, 100);

@@ -249,7 +249,7 @@ awaitable<Result<Bytes>> Compactor::gather(const Extents& extents) {
 /// If this fails, garbage collection deletes the block.
 awaitable<void> Compactor::drop(std::string block) {
   const auto table = core_.client.table_of_block(block);
-  std::ignore = co_await core_.client.drop_blocks(table, std::vector(1, std::move(block)));
+  std::ignore = co_await core_.client.drop_blocks(table, std::vector(1, block));
 }
 
 awaitable<Result<std::optional<std::string>>> Compactor::copy_block(Ino ino, ClassNumber storage_class,

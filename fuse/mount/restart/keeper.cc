@@ -11,6 +11,7 @@
 
 #include <array>
 #include <atomic>
+#include <charconv>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -154,9 +155,15 @@ bool reads_our_memory(const std::string& program) {
   return child > 0 && waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == kYes;
 }
 
+/// Returns -1 if the environment variable holds no number.
+int descriptor_in(const char* variable) {
+  int descriptor = -1;
+  if (const char* number = std::getenv(variable)) std::from_chars(number, number + std::strlen(number), descriptor);
+  return descriptor;
+}
+
 int inherit(const char* variable) {
-  const char* number = std::getenv(variable);
-  const int descriptor = number ? std::atoi(number) : -1;
+  const int descriptor = descriptor_in(variable);
   unsetenv(variable);
   fcntl(descriptor, F_SETFD, FD_CLOEXEC);
   return descriptor;
@@ -249,8 +256,8 @@ void Keeper::watch(pid_t server, Line& line) {
       close(before);
     } else {
       launch_.serving();
-      if (const char* parent = std::getenv(kParentVariable))
-        send_packet(std::atoi(parent), {.text = "serving", .descriptors = {memory_.descriptor(), device_}});
+      if (const int parent = descriptor_in(kParentVariable); parent >= 0)
+        send_packet(parent, {.text = "serving", .descriptors = {memory_.descriptor(), device_}});
     }
   }
   wait_until_unlocked(control_.alive);

@@ -88,6 +88,7 @@ void ReceiveBuffer::serve(fuse_session* session, const Text& text) {
   fuse_interrupt_in signal{};
   if (header_.opcode == FUSE_INTERRUPT) std::memcpy(&signal, text->body().data() + sizeof header_, sizeof signal);
   interrupted_ = signal.unique;
+  // NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): no flag means that the buffer is memory.
   const fuse_buf request{.size = header_.len, .mem = text->body().data()};
   const auto flags2 = header_.opcode == FUSE_INIT ? flags2_of(text->text().substr(0, header_.len)) & wanted_flags2_ : 0;
   if (flags2 != 0)

@@ -73,6 +73,7 @@ fuse_session* new_session(const std::vector<std::string>& options, Target& targe
   for (const auto& option : options) {
     fuse_opt_add_arg(&arguments, "-o");
     fuse_opt_add_arg(&arguments, option.c_str());
+    // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): other options do not match.
     std::sscanf(option.c_str(), "max_read=%u", &target.max_read);
   }
   auto* session = fuse_session_new(&arguments, &callbacks(), sizeof(fuse_lowlevel_ops), &target);

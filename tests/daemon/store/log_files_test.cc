@@ -99,7 +99,7 @@ TEST_F(LogOverZeros, NothingBehindALostSectorIsRecovered) {
 }
 
 TEST_F(LogOverZeros, WhateverSectorsAreLostABeginningStaysWithAllThatWasSynced) {
-  std::mt19937 chance(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): the same in each run.
+  std::mt19937 chance(1);
   while (written() < 20) write(256 + chance() % 2000, Sync::yes);
   const auto synced = written();
   const auto synced_end = log_end();

@@ -13,7 +13,7 @@ namespace chordfs {
 namespace {
 
 std::string output_of(const char* command) {
-  FILE* pipe = popen(command, "re");  // NOLINT(cert-env33-c)
+  FILE* pipe = popen(command, "re");  // NOLINT(bugprone-command-processor)
   if (pipe == nullptr) return {};
   std::array<char, 256> text{};
   const auto length = fread(text.data(), 1, text.size(), pipe);

@@ -402,7 +402,7 @@ TEST_F(Partitions, NonsenseIsRefused) {
 /// Against a map: names come and go while partitions split, some of which do not come about.
 TEST_F(Partitions, AnyOrderOfChangesAndSplits) {
   name_it();
-  std::mt19937_64 random(7);  // NOLINT(cert-msc51-cpp): a fixed one.
+  std::mt19937_64 random(7);
   ASSERT_EQ(error_of(partition()), Errc::ok);
   for (int round = 0; round < 600; ++round) {
     const auto name = std::to_string(random() % 60);

@@ -100,7 +100,7 @@ void print_classes(const std::vector<ClassHealth>& rows, const StorageClasses& c
 }
 
 Result<void> judge_class(const Outlook& before, const Outlook& after, bool is_new, bool force) {
-  const auto fits = check_layout(before, after);
+  auto fits = check_layout(before, after);
   if (fits.code() == Errc::invalid) return fits;
   if (force) return {};
   auto lost = given_up(before.safety, after.safety);

@@ -195,6 +195,7 @@ std::vector<Symptom> examine(const RingLook& look) {
 std::vector<Symptom> examine(const Machine& machine) {
   std::vector<Symptom> found;
   std::pair version{0, 0};
+  // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): an unreadable version counts as old.
   std::sscanf(machine.kernel.c_str(), "%d.%d", &version.first, &version.second);
   if (version < kKernelMin)
     found.push_back({false, "this machine's Linux " + printable(machine.kernel) + " is older than 5.10",

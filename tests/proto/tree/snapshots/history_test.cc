@@ -92,7 +92,7 @@ TEST_F(HistoryRecords, EachCutKeepsItsBlocksUntilItIsTrimmed) {
 
 TEST(RecordsAtACut, ReadAsACopyMadeThen) {
   using Copy = std::map<std::string, std::string>;
-  std::mt19937 chance(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): a test repeats itself
+  std::mt19937 chance(1);
   const auto some_key = [&] { return "D" + std::string(1 + (chance() % 3), static_cast<char>('a' + (chance() % 20))); };
   MemoryRecords records;
   std::vector<Copy> copies(1);
