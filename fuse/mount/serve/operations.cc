@@ -132,7 +132,7 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
     if (!co_await check_access(request, ino, W_OK)) co_return;
   if (set.size) direct_reads_.truncated(ino);
   if (set.mode || set.uid || set.gid || set.atime || set.mtime)
-    if (auto may = co_await check_owner(request, ino); !may) co_return request.fail(may.error());
+    if (auto may = co_await check_owner(request, ino, set); !may) co_return request.fail(may.error());
   // The later write-back of a mapped page would move the time again. A truncation keeps the kernel from writing back.
   if (set.mtime && !set.size && files_.is_writable(ino)) co_await invalidator_.drop_pages_if_any(ino);
   auto attr = co_await files_.set_attributes(ino, set, request.number());

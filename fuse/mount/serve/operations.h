@@ -129,7 +129,7 @@ class Operations {
   /// Replies to a call that may have had the file's pages dropped in the background.
   awaitable<void> finish(Request request, Ino ino, Result<void> done);
   /// Guards what only an owner may do, where the kernel knows a former owner, or a false one (owners.h).
-  awaitable<Result<void>> check_owner(const Request& request, Ino ino);
+  awaitable<Result<void>> check_owner(const Request& request, Ino ino, SetAttributes set = {});
   static Result<void> check_owner(const wire::Attr& attr);
   /// Applies the rule of sticky directories, where the kernel has checked another inode or false owners.
   awaitable<Result<void>> check_sticky(const Request& request, fs::EntryPlace place, Ino ino);

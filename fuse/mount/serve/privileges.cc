@@ -50,11 +50,15 @@ Result<void> Operations::check_owner(const wire::Attr& attr) {
   return Error{Errc::not_permitted, "the file's owner does not exist in this user namespace"};
 }
 
-awaitable<Result<void>> Operations::check_owner(const Request& request, Ino ino) {
+awaitable<Result<void>> Operations::check_owner(const Request& request, Ino ino, SetAttributes set) {
   const auto caller = recent_uid(request);
   if (owners().same() && caller == 0) co_return Result<void>();
   CO_TRY(auto attr, co_await files_.get_attributes(ino));
   CO_TRY_VOID(check_owner(attr));
+  // With such a change the kernel takes the privileges from a file that anybody writes.
+  const bool only_clears_set_id = set.mode && !set.uid && !set.gid && !set.atime && !set.mtime &&
+                                  ((*set.mode ^ attr.mode()) & ALLPERMS & ~(attr.mode() & (S_ISUID | S_ISGID))) == 0;
+  if (only_clears_set_id) co_return Result<void>();
   // For a call on a descriptor the kernel checks its cached owner, however old that is.
   const auto owner = stat_of(attr).st_uid;
   const bool is_checked = !inodes_.has_other_owner(ino, owner) &&

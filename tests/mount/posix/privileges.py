@@ -98,6 +98,15 @@ for change in CHANGES:
             if seen != should:
                 wrong.append(f"{change} by {uid}, {[os.path.basename(p) for p in places]}: {seen}, natively {should}")
 
+# The file gets its set-id bits through another mount while it is open here.
+for change, do in (("write", lambda fd: os.write(fd, b"x")), ("truncate", lambda fd: os.ftruncate(fd, 1))):
+    with open(f"{two}/open-{change}", "w+b") as file:
+        os.chmod(f"{one}/open-{change}", 0o6777)
+        os.stat(file.name)
+        seen = as_user(NOBODY, lambda: do(file.fileno())), oct(os.stat(file.name).st_mode)
+        if seen != ("ok", "0o100777"):
+            wrong.append(f"{change} of an open file that has become set-id: {seen}")
+
 
 def set_flags(path, command, flags):
     fd = os.open(path, os.O_RDONLY)
