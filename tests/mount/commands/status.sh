@@ -148,6 +148,7 @@ fails_saying 'is down but not evicted yet' chordfs forget "$(peer b)"
 ends_with 1 '^you can lose no node now: [0-9]+ arcs? would be left without a majority$' status
 fails_saying 'NODE is required' chordfs can-stop
 ends_with 1 "cannot stop: [0-9]+ arcs would be without a majority; wait for $(peer b)" can-stop "$(peer a)"
+wait_until "the others have noticed that b is silent" 60 says 'is down already' can-stop "$(peer b)" --via "$(peer a)"
 ends_with 0 'is down already' can-stop "$(peer b)" --via "$(peer a)"
 ends_with 1 "$(peer b) does not answer, so its replicas could not be checked" verify --quick
 chordfs put "$work/large" /a/meanwhile
