@@ -53,8 +53,9 @@ endif()
 # Writes the script NAME, which consists of the shared functions and CALL.
 function(scriptlet name call)
   file(READ service/scriptlets.sh functions)
-  file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/${name} CONTENT "#!/bin/sh\n${functions}\n${call}\n"
-    FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
+  file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/${name} "#!/bin/sh\n${functions}\n${call}\n")
+  file(CHMOD ${CMAKE_CURRENT_BINARY_DIR}/${name}
+    PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
 endfunction()
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS service/scriptlets.sh)
 scriptlet(deb/postinst [[if [ "$1" = configure ]; then after_install "$2"; else exclude_from_updatedb; fi]])
