@@ -124,6 +124,9 @@ awaitable<Result<void>> KernelSizes::lower_for_reply(const wire::Attr& attr, pid
     co_await lower_for_seek(ino, thread);
     co_return Result<void>();
   }
+  // The invalidation below would make the kernel ignore the fetches of a seek, too.
+  for (const auto until = runtime_.now() + kReplyWaitMax; seeking_.contains(ino) && runtime_.now() < until;)
+    co_await lowered_.wait_for(runtime_, until - runtime_.now());
   // A short read can still lower the size, and zeroes no write.
   if (has_same_permissions(attr)) invalidator_.forget_attributes(ino);
   co_return Result<void>();
@@ -132,6 +135,10 @@ awaitable<Result<void>> KernelSizes::lower_for_reply(const wire::Attr& attr, pid
 /// lseek(2) returns the kernel's size, also if that has ignored the reply. It holds the inode's lock meanwhile, for
 /// which another caller's probe may be waiting.
 awaitable<void> KernelSizes::lower_for_seek(Ino ino, pid_t thread) {
+  const AtEnd end([this, entry = seeking_.insert(ino)] {
+    seeking_.erase(entry);
+    lowered_.notify_all();
+  });
   for (int attempt = 0; attempt < kFetchAttempts && may_be_too_large(ino); ++attempt) {
     co_await invalidator_.wait_for_raise(ino);
     const auto file = files_.open_state(ino).value_or(FileSystem::OpenState());

@@ -127,6 +127,7 @@ class KernelSizes {
   Lru<Ino, bool> reached_{kFilesMax};                  ///< The last probe has found a way to these files.
   Lru<Ino, Summary> replied_{kFilesMax};
   std::map<Ino, Lowering> lowering_;
+  std::multiset<Ino> seeking_;  ///< An entry for each lower_for_seek() that is running.
   std::multiset<Ino> writes_;
   Signal lowered_;
   TaskGroup tasks_{runtime_};
