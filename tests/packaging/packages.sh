@@ -29,7 +29,7 @@ done
   fail "the node's unit allows writable code"
 
 needed() { readelf -d "$1" | sed -n 's/.*(NEEDED).*\[\(.*\)\]/\1/p'; }
-from_system='^(ld-linux.*|lib(c|m|gcc_s|ssl|crypto|systemd)\.so\.[0-9]+)$'
+from_system='^(ld-linux.*|lib(c|m|dl|gcc_s|ssl|crypto|systemd)\.so\.[0-9]+)$'
 for file in "$work"/archive/{bin,lib/chordfs}/*; do
   for library in $(needed "$file"); do
     [[ $library =~ $from_system ]] || [ -f "$work/archive/lib/chordfs/$library" ] || fail "${file##*/} needs $library"
