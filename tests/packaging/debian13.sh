@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The source builds on Debian 13 with that system's libraries and this machine's GCC and CMake. The tests that depend on the internals of RocksDB and libfuse
-# pass with its newer versions of them.
+# The source builds on Debian 13 with that system's libraries and this machine's GCC and CMake. The tests that depend on the
+# internals of RocksDB and libfuse pass with its newer versions of them.
 # Further arguments go to CMake, as -DCHORDFS_UNTESTED_ROCKSDB=ON does.
 # shellcheck source=tests/packaging/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

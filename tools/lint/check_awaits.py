@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """This check rejects the expressions with co_await that GCC 16 miscompiles.
 
-    check_awaits.py ROOT [PATH...]      PATH: only the files below it
+    check_awaits.py ROOT
 
 GCC moves every temporary and every co_await of such an expression in front of it, even out of an operand of ?:, && or ||
 that must not be evaluated. So `co_return done ? ok : co_await erase()` always erases. The temporaries in the range of a
@@ -177,9 +177,9 @@ def problems_in(block: list[Token]) -> Iterator[tuple[int, str]]:
                 yield from problems_in(inner.inside)
 
 
-def main(root: pathlib.Path, below: list[str]) -> int:
+def main(root: pathlib.Path) -> int:
     paths = sorted(path for top in ("proto", "daemon", "fuse", "tools", "tests") for suffix in ("h", "cc")
-                   for path in root.glob(f"{top}/**/*.{suffix}") if str(path.relative_to(root)).startswith(tuple(below)))
+                   for path in root.glob(f"{top}/**/*.{suffix}"))
     found = 0
     for path in paths:
         if "co_await" in (source := path.read_text(encoding="utf-8")):
@@ -191,6 +191,6 @@ def main(root: pathlib.Path, below: list[str]) -> int:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 2:
+    if len(sys.argv) != 2:
         sys.exit(__doc__)
-    sys.exit(main(pathlib.Path(sys.argv[1]), sys.argv[2:] or [""]))
+    sys.exit(main(pathlib.Path(sys.argv[1])))
