@@ -24,6 +24,8 @@ import re
 import sys
 from collections.abc import Iterator
 
+from check_includes import files_below
+
 TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\])*"|\d[\w.']*|'(?:\\.|[^'\\])+'"""
                    r"|\w+|&&|\|\||::|->|[=!<>]=|<<|\+\+|--|\S", re.S)
 CLOSING = {"(": ")", "[": "]", "{": "}"}
@@ -178,13 +180,12 @@ def problems_in(block: list[Token]) -> Iterator[tuple[int, str]]:
 
 
 def main(root: pathlib.Path) -> int:
-    paths = sorted(path for top in ("proto", "daemon", "fuse", "tools", "tests") for suffix in ("h", "cc")
-                   for path in root.glob(f"{top}/**/*.{suffix}"))
+    paths = [path for path in files_below(root) if path.endswith((".h", ".cc"))]
     found = 0
     for path in paths:
-        if "co_await" in (source := path.read_text(encoding="utf-8")):
+        if "co_await" in (source := (root / path).read_text(encoding="utf-8")):
             for line, problem in problems_in(parse(source)):
-                print(f"{path.relative_to(root)}:{line}: {problem}")
+                print(f"{path}:{line}: {problem}")
                 found += 1
     print(f"check_awaits: {found} problems in {len(paths)} files")
     return 1 if found or not paths else 0
