@@ -44,12 +44,6 @@ bool is_verdict(Errc code) {
          code == Errc::read_only || code == Errc::exists || code == Errc::session_closed || code == Errc::cancelled;
 }
 
-/// To a program, holders whose disks have failed are an outage and not a read-only filesystem.
-Result<Reply> unavailable_if_diskless(Result<Reply> reply) {
-  if (reply.code() == Errc::read_only) reply.error().code = Errc::unavailable;
-  return reply;
-}
-
 PeerHealth::Transfer transfer_of(const Request& request) {
   return request.header.has_put_block() ? PeerHealth::Transfer::put : PeerHealth::Transfer::read;
 }
@@ -221,6 +215,15 @@ awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted, Rou
   co_return co_await router_.call_arc(table_in(wanted).arc(), request);
 }
 
+awaitable<Result<Reply>> BlockClient::call_put(Request& request, std::size_t bytes) {
+  auto& put = *request.header.mutable_put_block();
+  auto route = ranked(route_for(table_in(put), put.block(), bytes), PeerHealth::Transfer::put, bytes);
+  auto reply = co_await call(request, put, std::move(route));
+  // To a program, holders whose disks have failed are an outage and not a read-only filesystem.
+  if (reply.code() == Errc::read_only) reply.error().code = Errc::unavailable;
+  co_return reply;
+}
+
 awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents, KnownCrc crc) {
   const auto id = client_.table_of_block(block);
   if (contents.size() >= kReferredBytesMin && !table_of(id)) {
@@ -238,9 +241,7 @@ awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents
   put.set_crc(crc ? *crc : crc32c(contents.view()));
   put.set_block(std::move(block));
   request.payload = std::move(contents);
-  const auto bytes = request.payload.size();
-  CO_TRY_VOID(unavailable_if_diskless(
-      co_await call(request, put, ranked(route_for(id, put.block(), bytes), PeerHealth::Transfer::put, bytes))));
+  CO_TRY_VOID(co_await call_put(request, request.payload.size()));
   co_return Result<void>();
 }
 
@@ -335,8 +336,7 @@ awaitable<Result<std::uint32_t>> BlockClient::copy_block(std::string block, std:
   put.set_table(id.number());
   put.set_block(std::move(block));
   *put.mutable_from() = part_of(client_.table_of_block(from), from, offset, length);
-  CO_TRY(auto reply, unavailable_if_diskless(co_await call(
-                         request, put, ranked(route_for(id, put.block(), length), PeerHealth::Transfer::put, length))));
+  CO_TRY(const auto reply, co_await call_put(request, length));
   co_return reply.header.block().crc();
 }
 

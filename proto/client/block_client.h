@@ -65,6 +65,8 @@ class BlockClient {
   /// `wanted` is the part of `request` that names the block.
   template <class Wanted>
   awaitable<Result<Reply>> call(Request& request, Wanted& wanted, Route route);
+  /// `bytes` is the length of the block, which a copy does not carry.
+  awaitable<Result<Reply>> call_put(Request& request, std::size_t bytes);
   awaitable<Result<Checked>> read(wire::GetBlock get, Route route, BlockFacts known);
   awaitable<Result<Checked>> read_fragments(wire::GetBlock get, Route route, BlockFacts known);
   /// Asks one holder after the other for the whole block, until one has the contents that the map describes.
