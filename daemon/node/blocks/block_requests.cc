@@ -132,14 +132,9 @@ awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes conte
                                   : BlockPart::whole(std::move(contents), put.crc());
   const auto priority = priority_from_number(put.priority());
   const auto block_length = part.block_length;
-  const auto& disks = store_.disks();
-  const std::string tag(disks.tag_of(table_in(put)));
   auto storing = deleter_.store_unless_deleted({table_in(put), put.block(), shard}, std::move(part), priority);
   if (priority == Priority::user) {
-    auto stored = co_await tables_.under_epoch(table_in(put), std::move(storing));
-    // Unlike an I/O error, this tells the coordinator that a retry will not help.
-    if (stored.code() == Errc::io_error && !disks.has_disk_for(tag)) stored.error().code = Errc::read_only;
-    CO_TRY_VOID(std::move(stored));
+    CO_TRY_VOID(co_await tables_.under_epoch(table_in(put), std::move(storing)));
     // The node may have been evicted while its disk hung, and then no comparison has waited for this put.
     if (const auto& newest = tables_.known(table_in(put));
         newest && std::ranges::count(newest->row_of(put.block()).listed(), peers_.self_in(*newest)) == 0)
@@ -155,6 +150,8 @@ awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes conte
       surveyor_.survey_soon(table_in(put));
   }
   Reply reply;
+  const auto& disks = store_.disks();
+  const auto tag = disks.tag_of(table_in(put));
   // Clients hear of it while the blocks that they have under way still fit.
   if (arcs_.disk_space().room != Room::blocks || disks.left_below_limit() < kBlockBytesMax ||
       (!tag.empty() && disks.free(tag) == 0))

@@ -182,12 +182,11 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
   if (!is_quorum(
           put, [&](NodeIndex node, State state) { return state != State::full && !peers_.is_down(*put.table, node); }))
     return refusal(put.count(State::full) > 0 ? Errc::disk_full : Errc::unavailable, "are down or full");
-  const auto has_space = [&](NodeIndex node, State state) {
-    return state != State::full && !put.without_disk.contains(node);
-  };
+  const auto has_space = [](NodeIndex, State state) { return state != State::full && state != State::diskless; };
   if (!is_quorum(put, has_space) && (put.count(State::full) > 0 || has_other_holders(put))) {
     // The client looks for a bucket without these holders, too.
-    for (const auto node : put.without_disk) put.full.push_back(put.table->nodes[node].peer());
+    for (const auto& [node, state] : put.states)
+      if (state == State::diskless) put.full.push_back(put.table->nodes[node].peer());
     // Failed disks alone are no lack of space, for which the trash would be purged.
     return put.count(State::full) > 0 ? refusal(Errc::disk_full, "are full or have failed disks")
                                       : refusal(Errc::read_only, "have failed disks");
@@ -207,7 +206,9 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
 /// to replicas first.
 bool BlockWriter::has_other_holders(const Put& put) {
   const auto has_disks = [&](const BucketRow& row) {
-    return std::ranges::none_of(row.holders(), [&](NodeIndex node) { return put.without_disk.contains(node); });
+    return std::ranges::none_of(put.states, [&](const auto& one) {
+      return one.second == State::diskless && std::ranges::contains(row.holders(), one.first);
+    });
   };
   return !put.table->id.is_default() && !put.layout.is_coded() && std::ranges::any_of(put.table->rows, has_disks);
 }
@@ -321,10 +322,6 @@ awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, Bl
       lags_.erase(peer.node());
     else if (reply || code == Errc::timed_out)
       note_lag(*put, peer.node());
-    if (code == Errc::read_only)
-      put->without_disk.insert(place.node);
-    else
-      put->without_disk.erase(place.node);
     if (code == Errc::disk_full || (reply && !reply->header.full().empty())) put->full.push_back(peer);
     if (!put->result &&
         (code == Errc::not_owner || code == Errc::stale || code == Errc::corrupt || code == Errc::exists))
@@ -333,6 +330,8 @@ awaitable<void> BlockWriter::send(std::shared_ptr<Put> put, ShardPlace place, Bl
       timeout *= 2;
     else if (code == Errc::disk_full)
       state = State::full;
+    else if (code == Errc::read_only)
+      state = State::diskless;
     else if (code != Errc::unreachable || !peers_.is_moving(*put->table, place.node))
       state = reply ? State::stored : State::failing;
     put->changed.notify_all();

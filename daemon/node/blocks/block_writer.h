@@ -50,7 +50,8 @@ class BlockWriter {
   void add_status(wire::BlockStatus& status) const;
 
  private:
-  enum class State : std::uint8_t { waiting, failing, full, stored };
+  /// A holder is diskless if it has no writable disk for the block's class.
+  enum class State : std::uint8_t { waiting, failing, diskless, full, stored };
   struct Chain {
     NodeIndex source, tail;
     Time forwarded_at = Time::min();
@@ -67,7 +68,6 @@ class BlockWriter {
     std::optional<Time> quorum_at = {};
     Time moved_at = began;  ///< Bytes last moved to one of its holders then.
     std::optional<Chain> chain = {};
-    std::set<NodeIndex> without_disk = {};  ///< These holders have no writable disk for the block's class.
 
     std::size_t count(State state) const;
   };

@@ -81,7 +81,8 @@ class BlockStore {
 
   /// The block is durable when this returns. A block is written once: only a damaged shard is replaced. Only a repair
   /// may use the space that is kept for repairs. corrupt: the bytes do not match their checksum. exists: another block
-  /// has this identifier. busy: the node has not heard of its class yet.
+  /// has this identifier. busy: the node has not heard of its class yet. read_only: it has no working disk for that
+  /// class.
   awaitable<Result<void>> put(BlockName name, Part shard, Priority priority);
   /// no_block: it is not here. After corrupt it counts as damaged, until all of it is read without an error.
   awaitable<Result<Part>> get(BlockName name, std::uint32_t offset, std::uint32_t length, Priority priority);

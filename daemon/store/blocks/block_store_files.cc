@@ -124,14 +124,15 @@ awaitable<Result<void>> BlockStore::write(BlockName name, Bytes contents, BlockH
     REACHED("put finds its block stored");
     co_return Result<void>();
   }
-  // An absent disk is no shortage of space, for which the trash would be purged.
-  Result<void> written = disks_.has_disk_for(disks_.tag_of(name.table))
-                             ? Error{Errc::disk_full, "no disk of this node can store more blocks"}
-                             : Error{Errc::io_error, "this node has no working disk for the block's class"};
-  for (auto* disk : targets(name, contents.size(), priority)) {
+  Result<void> written = Error{Errc::disk_full, "no disk of this node can store more blocks"};
+  const auto candidates = targets(name, contents.size(), priority);
+  for (auto* disk : candidates) {
     written = co_await write_to(*disk, name, contents, header, priority);
     if (written.code() != Errc::disk_full && !(written.code() == Errc::io_error && disk->failure())) break;
   }
+  // An absent disk is no shortage of space, for which the trash would be purged, and no error that a retry may pass.
+  if ((candidates.empty() || written.code() == Errc::io_error) && !disks_.has_disk_for(disks_.tag_of(name.table)))
+    co_return Error{Errc::read_only, "this node has no working disk for the block's class"};
   co_return written;
 }
 
