@@ -75,10 +75,14 @@ class Namespace::Attempts {
     if (!verdict_ && unexplained_++ == kPlansMax) verdict_ = gave_up(place);
     return verdict_;
   }
-  /// Nothing was changed. The call ends with the verdict, if there is one and the next look confirms it.
-  awaitable<void> failed(Runtime& runtime, std::optional<Result<void>> verdict = {}) {
+  /// Nothing was changed. Unless the outcome is plan_again, the call ends with it if the next lookup confirms it.
+  awaitable<void> failed(Runtime& runtime, Result<Outcome> outcome) {
     constexpr int kDoublingsMax = 6;
-    verdict_ = std::move(verdict);
+    verdict_.reset();
+    if (!outcome)
+      verdict_ = outcome.error();
+    else if (*outcome == Outcome::done)
+      verdict_.emplace();
     // Without a random pause, mounts that change the same names would get in each other's way again.
     if (++rounds_ < 2 || verdict_) co_return;
     REACHED("change of a name backs off");
@@ -382,8 +386,7 @@ awaitable<Result<void>> Namespace::remove(EntryPlace place, wire::UnlinkInode::K
     const auto outcome = co_await carry_out(std::move(plan), there.ino, {call});
     if (outcome && *outcome == Outcome::done) break;
     if (!outcome && !depends_on_names(outcome.code())) co_return outcome.error();
-    auto failure = outcome ? std::nullopt : std::optional<Result<void>>(outcome.error());
-    co_await attempts.failed(core_.runtime(), std::move(failure));
+    co_await attempts.failed(core_.runtime(), outcome);
   }
   REACHED("name is removed");
   core_.names.put(place, {});
@@ -415,7 +418,7 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, MayRemo
     auto plan = plan_rename(core_.partitions, ask, source, target);
     // Both are names of one inode, unless another mount has renamed it between the two looks.
     if (plan && plan->parts().empty()) {
-      co_await attempts.failed(core_.runtime(), Result<void>());
+      co_await attempts.failed(core_.runtime(), Outcome::done);
       continue;
     }
     if (plan && ask.how == Rename::exchange) {
@@ -444,8 +447,7 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, MayRemo
     }
     if (!outcome && !depends_on_names(outcome.code())) co_return outcome.error();
     if (!outcome || *outcome == Outcome::plan_again) {
-      auto failure = outcome ? std::nullopt : std::optional<Result<void>>(outcome.error());
-      co_await attempts.failed(core_.runtime(), std::move(failure));
+      co_await attempts.failed(core_.runtime(), outcome);
       continue;
     }
     REACHED_IF(target.present() && ask.how != Rename::exchange, "rename replaces its target");
