@@ -80,14 +80,18 @@ awaitable<Result<std::string>> left_over(Client& client, const FoundTree& found,
   co_return left;
 }
 
+awaitable<Result<void>> remove_entry(FileSystem& files, Ino dir, std::string name, wire::FileType type) {
+  return type == wire::FILE_DIRECTORY ? files.remove_directory(dir, std::move(name))
+                                      : files.unlink(dir, std::move(name));
+}
+
 awaitable<Result<void>> remove_below(FileSystem& files, Ino dir) {
   for (;;) {
     CO_TRY(const auto entries, co_await files.read_directory(dir, 0, kDirEntriesPerPageMax, false));
     if (entries.empty()) co_return Result<void>();
     for (const auto& entry : entries) {
       if (entry.type == wire::FILE_DIRECTORY) CO_TRY_VOID(co_await remove_below(files, entry.ino));
-      CO_TRY_VOID(entry.type == wire::FILE_DIRECTORY ? co_await files.remove_directory(dir, entry.name)
-                                                     : co_await files.unlink(dir, entry.name));
+      CO_TRY_VOID(co_await remove_entry(files, dir, entry.name, entry.type));
     }
   }
 }

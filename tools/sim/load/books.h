@@ -20,6 +20,8 @@ struct Expected {
 };
 /// I15, R2, R8: returns what the arcs have besides the tree, such as transactions and orphans. Empty: nothing.
 awaitable<Result<std::string>> left_over(Client& client, const FoundTree& found, Expected expected = {});
+/// Calls rmdir or unlink, as the type of the entry demands.
+awaitable<Result<void>> remove_entry(FileSystem& files, Ino dir, std::string name, wire::FileType type);
 awaitable<Result<void>> remove_below(FileSystem& files, Ino dir);
 /// Compares two snapshots of the directory by the index and by a walk, as `choice` says. Returns what differs (R9).
 awaitable<Result<std::string>> check_diff(Client& client, std::uint64_t dir, std::uint64_t choice);

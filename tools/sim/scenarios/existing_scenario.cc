@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/sim/load/books.h"
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
 #include "tools/sim/world/rng.h"
@@ -264,12 +265,11 @@ class Existing {
   }
 
   awaitable<Result<void>> remove(FileSystem& files, Model::Name name, std::size_t index) {
-    const bool is_directory = model_.nodes[index].is_directory;
+    const auto type = model_.nodes[index].is_directory ? wire::FILE_DIRECTORY : wire::FILE_REGULAR;
     --model_.nodes[index].links;
     model_.names.erase(name);
     expect();
-    CO_TRY_VOID(is_directory ? co_await files.remove_directory(dir_of(name), name.second)
-                             : co_await files.unlink(dir_of(name), name.second));
+    CO_TRY_VOID(co_await remove_entry(files, dir_of(name), name.second, type));
     note_answer();
     co_return Result<void>();
   }

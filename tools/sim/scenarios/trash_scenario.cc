@@ -5,6 +5,7 @@
 
 #include <vector>
 
+#include "tools/sim/load/books.h"
 #include "tools/sim/load/found_tree.h"
 #include "tools/sim/scenarios/stage.h"
 
@@ -73,8 +74,7 @@ class TrashScenario {
         restored_ += (co_await files.restore(one, dir, one.what.name())).has_value();
       } else if (const auto entries = co_await files.read_directory(dir, 0, 100, false); entries && !entries->empty()) {
         const auto& one = (*entries)[rng.below(entries->size())];
-        const auto gone = one.type == wire::FILE_DIRECTORY ? co_await files.remove_directory(dir, one.name)
-                                                           : co_await files.unlink(dir, one.name);
+        const auto gone = co_await remove_entry(files, dir, one.name, one.type);
         if (gone) ++removed_;
       }
     }

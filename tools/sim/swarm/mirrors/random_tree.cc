@@ -11,6 +11,7 @@
 #include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/xattrs.h"
 #include "proto/wire/settings.h"
+#include "tools/sim/load/books.h"
 #include "tools/sim/swarm/config.h"
 
 namespace chordfs::swarm {
@@ -125,10 +126,7 @@ awaitable<Result<void>> change_one(FileSystem& files, Rng& rng, std::vector<Tree
   }
   if (kind < 6) co_return co_await change_attributes(files, rng, attr.ino());
   if (kind < 9) co_return co_await change_contents(files, rng, attr);
-  if (kind < 11) {
-    if (is_directory(attr)) co_return co_await files.remove_directory(from.dir, from.name);
-    co_return co_await files.unlink(from.dir, from.name);
-  }
+  if (kind < 11) co_return co_await remove_entry(files, from.dir, from.name, attr.type());
   if (kind == 11) {
     CO_TRY_VOID(co_await files.link(attr.ino(), to.dir, to.name));
   } else if (kind == 12 && other.place.dir != 0) {
@@ -212,8 +210,7 @@ awaitable<Result<void>> remove_unreadable(FileSystem& files, Ino top) {
         continue;
       }
       for (const auto ino : {dir, entry.ino}) std::ignore = co_await files.set_attributes(ino, {.flags = 0});
-      CO_TRY_VOID(entry.type == wire::FILE_DIRECTORY ? co_await files.remove_directory(dir, entry.name)
-                                                     : co_await files.unlink(dir, entry.name));
+      CO_TRY_VOID(co_await remove_entry(files, dir, entry.name, entry.type));
     }
   }
   co_return Result<void>();
