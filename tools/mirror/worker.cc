@@ -9,6 +9,7 @@
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/base/text/printable.h"
+#include "proto/client/session/open_sessions.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/snapshots/ring_time.h"
 #include "proto/wire/epochs.h"
@@ -60,11 +61,8 @@ awaitable<Result<bool>> Worker::is_fenced(std::uint64_t session) {
   if (is_alive) co_return false;
   // A new leader does not know that a silent session is transient, and would keep it for a day.
   CO_TRY_VOID(co_await evict_session(client_, session));
-  wire::Query query;
-  query.mutable_list_sessions();
-  CO_TRY(const auto arcs, co_await ask_all_arcs(client_, std::move(query)));
-  co_return std::ranges::none_of(
-      arcs, [&](const auto& arc) { return std::ranges::count(arc.closed_sessions().open(), session) > 0; });
+  CO_TRY(const auto open, co_await open_sessions(client_));
+  co_return !open.contains(session);
 }
 
 awaitable<Result<void>> Worker::acquire() {

@@ -11,13 +11,18 @@
 
 namespace chordfs {
 
-awaitable<Result<std::set<std::uint64_t>>> other_sessions(Client& client) {
+awaitable<Result<std::set<std::uint64_t>>> open_sessions(Client& client) {
   wire::Query query;
   query.mutable_list_sessions();
   CO_TRY(const auto arcs, co_await ask_all_arcs(client, std::move(query)));
   std::set<std::uint64_t> sessions;
-  for (const auto& arc : arcs)
-    sessions.insert(arc.closed_sessions().open().begin(), arc.closed_sessions().open().end());
+  // Version 0.4 has put them into this field.
+  for (const auto& arc : arcs) sessions.insert_range(arc.closed_sessions().open());
+  co_return sessions;
+}
+
+awaitable<Result<std::set<std::uint64_t>>> other_sessions(Client& client) {
+  CO_TRY(auto sessions, co_await open_sessions(client));
   sessions.erase(client.last_session());
   co_return sessions;
 }

@@ -9,7 +9,9 @@
 
 namespace chordfs {
 
-/// Returns the open sessions of all arcs, without the client's own.
+/// Returns the sessions that some arc knows and has not fenced.
+awaitable<Result<std::set<std::uint64_t>>> open_sessions(Client& client);
+/// Returns these without the client's own.
 awaitable<Result<std::set<std::uint64_t>>> other_sessions(Client& client);
 /// Returns the names of those that miss their renewals. It first gives them the time to come back after a restart.
 awaitable<Result<std::set<std::string>>> absent_sessions(Client& client);
