@@ -23,9 +23,10 @@ awaitable<Result<void>> restrict_to(FileSystem& files, const wire::Attr& copy, O
 /// Leaves it no permissions.
 awaitable<Result<void>> close_to_all(FileSystem& files, const wire::Attr& copy);
 
-enum class SetTimes : std::uint8_t { if_different, always };
+/// With `may_differ`, a split directory keeps its mtime even if the leader of a partition has a clock that is ahead.
+/// That takes the role admin.
+enum class Clocks : std::uint8_t { agree, may_differ };
 /// Sets the owner, then the extended attributes, and last the mode and the times.
-awaitable<Result<void>> copy_attributes(FileSystem& files, Ino copy, Original original,
-                                        SetTimes times = SetTimes::if_different);
+awaitable<Result<void>> copy_attributes(FileSystem& files, Ino copy, Original original, Clocks clocks = Clocks::agree);
 
 }  // namespace chordfs::cli

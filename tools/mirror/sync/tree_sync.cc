@@ -8,7 +8,6 @@
 #include <set>
 #include <utility>
 
-#include "fuse/fs/core/transactions.h"
 #include "proto/base/at_once.h"
 #include "proto/base/lru.h"
 #include "proto/base/reached.h"
@@ -40,29 +39,6 @@ std::pair<std::string, std::string> split_last(const std::string& path) {
 awaitable<Result<wire::Attr>> entry_of(TreeView& view, fs::EntryPlace place) {
   CO_TRY(auto found, co_await view.find(place.dir, {name_hash(place.name)}));
   co_return std::move(found[place.name]);
-}
-
-/// A partition reports its last change later, and by its own clock. Setting the directory's mtime as of the latest of
-/// these times keeps all such notes from moving it again. Returns false if there can be none.
-awaitable<Result<bool>> outdate_partition_notes(Client& client, Ino dir) {
-  wire::Query query;
-  query.mutable_read_partitions()->set_dir(dir);
-  const auto listed = co_await client.query(client.arc_of_ino(dir), query);
-  // The arc does not know a directory that is still in the journal.
-  if (removed_meanwhile(listed.code())) co_return false;
-  CO_TRY_VOID(listed);
-  wire::Step step;
-  query.mutable_find_partitions()->set_dir(dir);
-  for (const auto from : listed->partitions()) {
-    CO_TRY(const auto found, co_await client.query(arc_of_partition(client.arcs(), dir, from), query));
-    for (const auto& note : found.notes()) step.set_at(std::max(step.at(), note.changed()));
-  }
-  if (step.at() == 0) co_return false;
-  step.mutable_set_attr()->set_ino(dir);
-  step.mutable_set_attr()->set_mtime(step.at());
-  CO_TRY_VOID(co_await client.confirm_session());
-  CO_TRY_VOID(co_await client.transact(fs::transaction_of(client, dir, std::move(step))));
-  co_return true;
 }
 
 class TreeSync {
@@ -492,12 +468,7 @@ class TreeSync {
     }
     // A power cut must not take the contents and leave the time.
     if (files_.client().relaxed()) CO_TRY_VOID(co_await files_.sync_directory(ino));
-    bool is_split = false;
-    if (is_directory(wanted)) {
-      CO_TRY(is_split, co_await outdate_partition_notes(files_.client(), ino));
-    }
-    co_return co_await cli::copy_attributes(files_, ino, {wanted, xattrs},
-                                            is_split ? cli::SetTimes::always : cli::SetTimes::if_different);
+    co_return co_await cli::copy_attributes(files_, ino, {wanted, xattrs}, cli::Clocks::may_differ);
   }
 
   const SyncTask task_;
