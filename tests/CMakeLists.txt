@@ -1,4 +1,7 @@
 find_package(GTest REQUIRED)
+find_package(rapidcheck REQUIRED)
+# Its templates use std::aligned_storage, and Clang warns of that although they are in system headers.
+target_compile_options(rapidcheck INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>)
 # GoogleTest's assertions end with an else, of which GCC warns in `if (x) EXPECT_TRUE(y);`.
 add_compile_options(-Wno-dangling-else)
 

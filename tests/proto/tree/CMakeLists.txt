@@ -7,7 +7,6 @@ chordfs_test(tree_test
   DEPENDS chordfs_tree
   LABEL unit)
 
-find_package(rapidcheck REQUIRED)
 chordfs_test(tree_model_test
   SOURCES model_test.cc chaos_test.cc hostile_test.cc world.cc
   DEPENDS chordfs_tree rapidcheck
