@@ -93,6 +93,23 @@ ask 2 Remove copied | contains 'a container on host1' || fail "the end of docker
 is "the last Unmount, and the removal" "$(ask 1 Unmount copied) $(ask 2 Remove copied)" '{} {}'
 step "uses with one mount ID are counted"
 
+for method in Create Mount; do ask 1 $method earlier >/dev/null; done
+on_host 1 sh -ec "cd $volumes/.in-use/earlier; use=\$(ls); rm \$use
+  { cat /proc/sys/kernel/random/boot_id; echo 2; } >\${use%.*.*}; touch \${use%@*}@0 \${use%.*.*}.0.1"
+ask 1 Unmount earlier >/dev/null
+ask 2 Remove earlier | contains 'a container on host1' || fail "a use that version 0.4 has counted is lost"
+is "the last Unmount, and the removal" "$(ask 1 Unmount earlier) $(ask 2 Remove earlier)" '{} {}'
+step "uses of version 0.4 count, and those of an earlier boot do not"
+
+ask 1 Create full >/dev/null
+on_host 1 sh -c "echo contents >$volumes/full/file"
+chordfs quota set /volumes --size 1 --files 1 --via "$(peer a)" >/dev/null
+is "a Mount at a full quota" "$(ask 1 Mount full | field "j.get('Mountpoint', j)")" "$volumes/full"
+ask 2 Remove full | contains 'a container on host1' || fail "a use at a full quota is not recorded"
+is "the Unmount, and the removal" "$(ask 1 Unmount full) $(ask 2 Remove full)" '{} {}'
+chordfs quota set /volumes --size 0 --files 0 --via "$(peer a)" >/dev/null
+step "a volume is used while the quota of all volumes is full"
+
 ask 1 Create kept >/dev/null
 on_host 1 sh -ec "cd $volumes/kept; mkdir below; touch a b c d"
 chordfs snapshot /volumes/kept/below one --via "$(peer a)" >/dev/null

@@ -60,15 +60,23 @@ std::string this_boot() {
   return first_line_of("/proc/sys/kernel/random/boot_id");
 }
 
-std::string name_of_use(const std::string& user) {
+/// A use is named HOST@USER.BOOT.NUMBER. Version 0.4 has a file HOST@USER instead.
+std::string name_of_user(const std::string& user) {
   return fmt::format("{}@{:016x}", this_host(), name_hash(user));
 }
 
-/// The file of a use holds the host's boot ID, and on a second line the count, which is 1 if it is missing. The
-/// containers of an earlier boot have ended without saying so, and count as 0.
+std::string boot_tag() {
+  return fmt::format(".{:016x}.", name_hash(this_boot()));
+}
+
+std::string host_of(const std::string& use) {
+  return use.substr(0, use.rfind('@'));
+}
+
+/// A file of version 0.4 holds the boot ID, and on a second line the count, which is 1 if it is missing. Returns 0 for
+/// an earlier boot, and for an empty file.
 Result<std::uint64_t> read_use_count(const VolumePath& use) {
   const int file = ::open(use.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-  if (file < 0 && errno == ENOENT) return std::uint64_t{0};
   if (file < 0) return failure_at(use);
   const AtEnd closed([file] { ::close(file); });
   std::array<char, 128> bytes{};
@@ -82,17 +90,24 @@ Result<std::uint64_t> read_use_count(const VolumePath& use) {
   return count;
 }
 
-Result<void> write_use_count(const VolumePath& use, std::uint64_t count) {
-  if (count == 0) {
-    if (::unlink(use.c_str()) != 0 && errno != ENOENT) return failure_at(use);
-    return {};
-  }
-  // Without O_TRUNC a failed write leaves the old count.
-  const int file = ::open(use.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
-  if (file < 0) return failure_at(use);
-  const auto text = fmt::format("{}\n{}\n", this_boot(), count);
-  const bool written = ::write(file, text.data(), text.size()) == std::ssize(text);
-  if (::close(file) != 0 || !written) return failure_at(use);
+Result<std::vector<std::string>> names_in(const VolumePath& folder) {
+  std::vector<std::string> names;
+  std::error_code failed;
+  for (std::filesystem::directory_iterator entry(folder, failed), end; !failed && entry != end; entry.increment(failed))
+    names.push_back(entry->path().filename().string());
+  if (failed && failed != std::errc::no_such_file_or_directory) return failure_at(folder, failed);
+  return names;
+}
+
+Result<void> make_folder(const VolumePath& folder) {
+  std::error_code failed;
+  std::filesystem::create_directories(folder, failed);
+  if (failed) return failure_at(folder, failed);
+  return {};
+}
+
+Result<void> remove_use(const VolumePath& use) {
+  if (::unlink(use.c_str()) != 0 && errno != ENOENT) return failure_at(use);
   return {};
 }
 
@@ -238,27 +253,44 @@ Result<void> VolumeStore::create(const std::string& name, const VolumeOptions& o
     ::rmdir(unfinished.c_str());
     const AtEnd removed([&] { ::rmdir(unfinished.c_str()); });
     TRY_VOID(prepare(unfinished, options));
+    // At the first use, a quota may have no room for it.
+    TRY_VOID(make_folder(uses_of(name)));
     if (::rename(unfinished.c_str(), (directory_ / name).c_str()) != 0) return failure_at(directory_ / name);
     std::ignore = known_.add(name);
     return {};
   });
 }
 
-Result<void> VolumeStore::check_unused(const std::string& name) const {
-  std::error_code failed;
-  for (std::filesystem::directory_iterator use(uses_of(name), failed), end; !failed && use != end;
-       use.increment(failed)) {
-    const auto user = use->path().filename().string();
-    const auto host = user.substr(0, user.rfind('@'));
-    if (host == this_host()) {
-      TRY(const auto count, read_use_count(use->path()));
-      if (count == 0) continue;
-    }
-    return {Errc::busy, fmt::format("a container on {} uses volume {}. If that container has ended, run `rm {}`",
-                                    printable(host), name, shell_word(use->path().string()))};
+Result<void> VolumeStore::add_use(const std::string& name, const std::string& user_name) const {
+  for (std::uint64_t number = 1;; ++number) {
+    const auto use = uses_of(name) / fmt::format("{}{}{}", user_name, boot_tag(), number);
+    if (::link((directory_ / kVolumeLockFile).c_str(), use.c_str()) == 0) return {};
+    if (errno != EEXIST) return failure_at(use);
   }
-  if (failed && failed != std::errc::no_such_file_or_directory) return failure_at(uses_of(name), failed);
+}
+
+Result<void> VolumeStore::refresh_own_uses(const std::string& name) const {
+  TRY(const auto uses, names_in(uses_of(name)));
+  const auto host = this_host(), boot = boot_tag();
+  for (const auto& use : uses) {
+    if (host_of(use) != host || use.contains(boot)) continue;
+    // The close of a link to the lock file would release the lock.
+    if (!use.substr(host.size()).contains('.')) {
+      TRY(auto count, read_use_count(uses_of(name) / use));
+      for (; count > 0; --count) TRY_VOID(add_use(name, use));
+    }
+    TRY_VOID(remove_use(uses_of(name) / use));
+  }
   return {};
+}
+
+Result<void> VolumeStore::check_unused(const std::string& name) const {
+  TRY_VOID(refresh_own_uses(name));
+  TRY(const auto uses, names_in(uses_of(name)));
+  if (uses.empty()) return {};
+  return {Errc::busy,
+          fmt::format("a container on {} uses volume {}. If that container has ended, run `rm {}`",
+                      printable(host_of(uses.front())), name, shell_word((uses_of(name) / uses.front()).string()))};
 }
 
 Result<void> VolumeStore::remove(const std::string& name) const {
@@ -280,11 +312,9 @@ Result<void> VolumeStore::remove(const std::string& name) const {
 Result<VolumePath> VolumeStore::begin_use(const std::string& name, const std::string& user) const {
   return with_volume_locked(directory_, name, [&]() -> Result<VolumePath> {
     TRY(auto path, path_of(name));
-    std::error_code failed;
-    std::filesystem::create_directories(uses_of(name), failed);
-    const auto use = uses_of(name) / name_of_use(user);
-    TRY(const auto count, read_use_count(use));
-    TRY_VOID(write_use_count(use, count + 1));
+    TRY_VOID(make_folder(uses_of(name)));
+    TRY_VOID(refresh_own_uses(name));
+    TRY_VOID(add_use(name, name_of_user(user)));
     return path;
   });
 }
@@ -292,9 +322,11 @@ Result<VolumePath> VolumeStore::begin_use(const std::string& name, const std::st
 Result<void> VolumeStore::end_use(const std::string& name, const std::string& user) const {
   // The lock's fsync also flushes what the container has written, so that one on another host can take over.
   return with_volume_locked(directory_, name, [&]() -> Result<void> {
-    const auto use = uses_of(name) / name_of_use(user);
-    TRY(const auto count, read_use_count(use));
-    return write_use_count(use, count == 0 ? 0 : count - 1);
+    TRY_VOID(refresh_own_uses(name));
+    TRY(const auto uses, names_in(uses_of(name)));
+    const auto user_name = name_of_user(user);
+    const auto use = std::ranges::find_if(uses, [&](const std::string& one) { return one.starts_with(user_name); });
+    return use != uses.end() ? remove_use(uses_of(name) / *use) : Result<void>();
   });
 }
 

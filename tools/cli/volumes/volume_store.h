@@ -2,7 +2,8 @@
 // A VolumeStore keeps the volumes of containers as sub-directories of one directory on a mounted ring.
 //
 // All state is in that directory, so every host that mounts it has the same volumes, and the plugin may be restarted at
-// any time. `.in-use/VOLUME/` has a file for each container that uses a volume, so that no host removes it meanwhile.
+// any time. `.in-use/VOLUME/` has a name for each use of a volume, so that no host removes it meanwhile. These are
+// hard links to the lock file, because a full quota would refuse any new file.
 // Thread: one; every call but find() and check_answers() blocks for as long as the mount does.
 // Errors: one line for the user of the container engine.
 
@@ -45,6 +46,9 @@ class VolumeStore {
  private:
   Result<void> prepare(const std::filesystem::path& path, const VolumeOptions& options) const;
   std::filesystem::path uses_of(const std::string& name) const { return directory_ / ".in-use" / name; }
+  Result<void> add_use(const std::string& name, const std::string& user_name) const;
+  /// Removes this host's uses of earlier boots, whose containers have ended, and converts those of version 0.4.
+  Result<void> refresh_own_uses(const std::string& name) const;
   Result<void> check_unused(const std::string& name) const;
 
   std::filesystem::path directory_;
