@@ -114,6 +114,9 @@ def a_snapshot_of_the_command_outlasts_its_volume():
     controller("DeleteVolume", volume_id=volume)
     create("from-nightly", volume_content_source={"snapshot": {"snapshot_id": handle}})
     assert (VOLUMES / "from-nightly/table").read_text() == "rows"
+    create("nightly")
+    create("from-earlier", volume_content_source={"snapshot": {"snapshot_id": handle}})
+    assert (VOLUMES / "from-earlier/table").read_text() == "rows"
     controller("DeleteSnapshot", snapshot_id=handle)
     assert "monday" not in chordfs("snapshot", "ls")
 

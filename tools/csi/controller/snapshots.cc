@@ -125,11 +125,15 @@ awaitable<Result<wire::Snapshot>> locate_snapshot(VolumeDirectory& directory, Sn
   std::optional<wire::Snapshot> found;
   if (record && record->source() == id.volume.path) {
     CO_TRY(found, co_await find_snapshot(directory.client(), record->source_ino(), id.name));
-  } else if (const auto volume = co_await directory.resolve(id.volume.path); volume.code() == Errc::not_found) {
-    CO_TRY(found, co_await snapshot_of_deleted(directory, id));
   } else {
-    CO_TRY_VOID(volume);
-    CO_TRY(found, co_await find_snapshot(directory.client(), volume->ino(), id.name));
+    if (const auto volume = co_await directory.resolve(id.volume.path); volume.code() != Errc::not_found) {
+      CO_TRY_VOID(volume);
+      CO_TRY(found, co_await find_snapshot(directory.client(), volume->ino(), id.name));
+    }
+    // A new volume may have the name of a deleted one.
+    if (!found) {
+      CO_TRY(found, co_await snapshot_of_deleted(directory, id));
+    }
   }
   if (!found)
     co_return Error{Errc::not_found, fmt::format("the ring has no snapshot {}: see chordfs snapshot ls", id.path())};
