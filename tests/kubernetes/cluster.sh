@@ -17,6 +17,17 @@ helm template "$chart" --set via=a --api-versions snapshot.storage.k8s.io/v1 | c
 fails_saying "name the ring's nodes" helm install chordfs "$chart"
 helm template "$chart" --set via=a,storage=null,monitoring=null,snapshotClass=null --api-versions snapshot.storage.k8s.io/v1 |
   contains 'kind: VolumeSnapshotClass' || fail "the values of version 0.4 do not suffice, as --reuse-values needs"
+restart_three_pods() {  # restart_three_pods READY WORKERS renders an upgrade, with a value in place of the installed StatefulSet.
+  helm template "$work/chart-copy" --kube-version 1.34.0 --set "storage.workers={$2}" --set storage.directory=/data \
+    --set storage.port=6000 --set-json 'installed={"spec": {"replicas": 3}, "status": {"readyReplicas": '"$1"'},
+      "metadata": {"annotations": {"chordfs-directory": "/data", "chordfs-port": "6000"}}}' >/dev/null
+}
+cp -r "$chart" "$work/chart-copy"
+rm "$work/chart-copy/values.schema.json"
+sed -i 's/with lookup .* "StatefulSet" .* }}/with .root.Values.installed }}/' "$work/chart-copy/templates/_checks.tpl"
+restart_three_pods 2 a,b
+fails_saying 'cannot spare one' restart_three_pods 1 a,b
+fails_saying 'cannot spare one' restart_three_pods 2 a,b,c
 fails_saying directroy helm install chordfs "$chart" --set via=a,directroy=/k8s
 helm install chordfs "$chart" --set "via={$CHORDFS_VIA}" --set directory=/k8s "${without_sidecars[@]}" >/dev/null
 

@@ -79,7 +79,9 @@
   {{- end }}
   {{- /* A StatefulSet with parallel pods begins a rollout whatever their state is. */}}
   {{- $restarts := ne (get $installed "chordfs-pod-hash") (sha256sum $.pod) }}
-  {{- if and $restarts (lt (dig "status" "readyReplicas" 0 . | int) (int .spec.replicas)) (not $isForced) }}
+  {{- /* Going down to two workers changes the probe, and the pod of the one that has left never gets ready. */}}
+  {{- $needed := lt (len $names) 3 | ternary (min (len $names) .spec.replicas) .spec.replicas | int }}
+  {{- if and $restarts (lt (dig "status" "readyReplicas" 0 . | int) $needed) (not $isForced) }}
     {{- fail (print "this upgrade restarts the storage pods, but the ring cannot spare one now: wait until all are ready" $orForce) }}
   {{- end }}
 {{- end }}
