@@ -20,8 +20,9 @@ for name in $(seq -f scratch/%g $count) safe/buffered safe/direct; do cp "$work/
 mkdir "$(at writer)"/{,safe/}limited
 chordfs quota set /limited --size 4M
 chordfs quota set /safe/limited --size 1500K
-mkdir "$(at writer)/limited/scratch"
-chordfs class set /limited/scratch scratch
+mkdir "$(at writer)"/{limited/scratch,moved,target}
+for name in limited/scratch moved; do chordfs class set /$name scratch; done
+chordfs quota set /target --size 1500K
 sync "$(at writer)"
 wait_whole a
 
@@ -49,15 +50,24 @@ source, target = os.open(sys.argv[1], os.O_RDONLY), os.open(sys.argv[2], os.O_WR
 assert os.copy_file_range(source, target, 1 << 20) > 0' "$m/scratch/$number" "$m/safe/copy$number" &
   readers+=($!)
 done
-dd if="$work/contents" of="$m/limited/scratch/waiting" bs=1M conv=fsync status=none &
-readers+=($!)
-has_written() { [ "$(awk '$1 == "wchar:" { print $2 }' "/proc/${readers[-1]}/io")" -ge $((1 << 20)) ] || [ -s "$m/limited/scratch/waiting" ]; }
-wait_until "the writer has dirty data" 120 has_written
+has_written() { [ "$(awk '$1 == "wchar:" { print $2 }' "/proc/${readers[-1]}/io")" -ge $((1 << 20)) ] || [ -s "$1" ]; }
+for name in limited/scratch moved; do
+  dd if="$work/contents" of="$m/$name/waiting" bs=1M conv=fsync status=none &
+  readers+=($!)
+  wait_until "the writer has dirty data" 120 has_written "$m/$name/waiting"
+done
 wait_until "the copies have begun" 120 test -e "$m/safe/copy12"
 for name in safe/copied safe/limited/file limited/{1,2}; do
   timeout -s KILL 120 cp "$m/safe/buffered" "$m/$name" || fail "the copy $name waits for another class"
 done
+# Dirty data that waits counts in the quota into which it is moved. Each refusal takes a while.
+timeout -s KILL 120 mv "$m/moved" "$m/target"
+timeout -s KILL 120 dd if=/dev/zero of="$m/target/beyond" bs=1M count=1 status=none 2>"$work/refusal" &
+beyond=$!
 fails_saying 'quota' timeout -s KILL 120 dd if=/dev/zero of="$m/limited/beyond" bs=1M count=2 status=none
+! wait $beyond || fail "dirty data that was moved below a quota does not count there"
+contains quota <"$work/refusal" || fail "the write fails for another reason: $(cat "$work/refusal")"
+rm "$m/target/beyond"
 mkdir "$m/safe/empty"
 timeout -s KILL 120 mv "$m/safe/empty" "$m/safe/limited"
 step "files of another class are copied, also below the quota of a writer that waits"
@@ -66,4 +76,7 @@ launch_node c
 node_serves c
 for reader in "${readers[@]}"; do wait "$reader" || fail "a program that has waited got an error or wrong bytes"; done
 step "they go on when the node is back"
+
+wait_until "the rest of the quota is free" 120 dd if=/dev/zero of="$(at writer)/target/rest" bs=476K count=1 status=none
+step "the stored data counts only once"
 finish
