@@ -54,7 +54,7 @@ class FileSystem {
   void work_for_mirror();
   /// From now on a further name of a file needs no room in its directory's quotas. A restore brings back what fitted.
   void link_without_charge();
-  /// Writes and new files in deleted volumes fail from now on (core/ancestors.h).
+  /// Changes in deleted volumes fail from now on (core/ancestors.h).
   void work_for_csi();
   /// Opens the session. Call once, first.
   awaitable<Result<void>> start(std::string name);

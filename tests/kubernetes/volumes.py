@@ -78,15 +78,20 @@ def metadata(kind, name, namespace="shop"):
 
 def a_deleted_volume_refuses_writes():
     def refuses_changes():
-        for change in (lambda: file.write(b"after"), (pod / "new").touch, (pod / "new").mkdir):
+        for change in (lambda: file.write(b"after"), (pod / "new").touch, (pod / "new").mkdir, lambda: file.truncate(0),
+                       lambda: open(f"/proc/self/fd/{file.fileno()}", "wb"), lambda: os.fchmod(file.fileno(), 0),
+                       lambda: os.setxattr(file.fileno(), "user.late", b"")):
             with fails_with(errno.EROFS):
                 change()
 
     volume = create("doomed").volume_id
     pod = publish(volume)
     (pod / "data/base").mkdir(parents=True)
+    # The mode of a sealed directory means nothing under another name.
+    (pod / "data").chmod(0o5500)
     # The snapshot keeps the emptied directory.
     snapshot("last", volume)
+    time.sleep(1.5)  # The mount forgets the earlier mode.
     with open(pod / "data/base/table", "wb", 0) as file:
         file.write(b"before")
         os.fsync(file.fileno())

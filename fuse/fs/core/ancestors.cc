@@ -43,13 +43,17 @@ awaitable<Result<std::vector<Ino>>> Ancestors::select(Ino ino, bool Known::* wan
       const auto attr = co_await metadata_.get_attr(ino);
       if (!attr && attr.code() != Errc::bad_handle) co_return attr.error();
       known = attr ? known_of(*attr) : Known{};
+      // A pod may give any directory that mode.
+      if (known.is_sealed && honours_seals_) {
+        CO_TRY(known.is_sealed, co_await has_sealed_name(ino, known.parent));
+      }
       known.asked = now;
       known.generation = generation;
       known_.put(ino, known);
     }
-    if (known.is_sealed && walk != Walk::plain) co_return Error{Errc::read_only, "it is in a deleted volume"};
+    if (known.is_sealed && walk == Walk::to_seal) co_return Error{Errc::read_only, "it is in a deleted volume"};
     if (known.*wanted) dirs.push_back(ino);
-    ino = walk == Walk::through_removed && known.parent == 0 ? known.former_parent : known.parent;
+    ino = walk == Walk::to_seal && known.parent == 0 ? known.former_parent : known.parent;
   }
   co_return dirs;
 }
@@ -58,13 +62,23 @@ awaitable<Result<std::vector<Ino>>> Ancestors::with_quota(Ino dir) {
   return select(has_limits_ && client_.has_quotas() ? dir : 0, &Known::has_quota);
 }
 
-awaitable<Result<std::vector<Ino>>> Ancestors::to_charge(Ino dir) {
-  return select(has_limits_ ? dir : 0, &Known::has_quota, honours_seals_ ? Walk::unless_sealed : Walk::plain);
+awaitable<Result<bool>> Ancestors::has_sealed_name(Ino dir, Ino parent) {
+  if (parent == 0) co_return false;
+  wire::Query query;
+  query.mutable_lookup()->set_dir(parent);
+  query.mutable_lookup()->set_name(kSealedName);
+  const auto answer = co_await metadata_.ask(parent, std::move(query));
+  if (answer.code() == Errc::not_found || answer.code() == Errc::bad_handle) co_return false;
+  CO_TRY_VOID(answer);
+  co_return (answer->has_attr() ? answer->attr().ino() : answer->entry().ino()) == dir;
 }
 
-awaitable<Result<void>> Ancestors::check_removed_from(Ino dir) {
-  const auto walked = co_await select(honours_seals_ ? dir : 0, &Known::is_sealed, Walk::through_removed);
-  // The file does not depend on these directories, so their other errors do not count.
+awaitable<Result<void>> Ancestors::check_unsealed(Ino ino) {
+  if (!may_be_sealed()) co_return Result<void>();
+  // The directory of an open file is known without a query.
+  if (const auto file = inodes_.find(ino); file && file->attr.parent() != 0) ino = file->attr.parent();
+  const auto walked = co_await select(ino, &Known::is_sealed, Walk::to_seal);
+  // A removed file does not depend on these directories, so their other errors do not count.
   co_return walked.code() == Errc::read_only ? walked.error() : Result<void>();
 }
 
@@ -83,7 +97,8 @@ bool Ancestors::is_fresh(Time asked, std::uint64_t generation) const {
 }
 
 awaitable<Result<void>> Ancestors::check_writable(Ino ino) {
-  if (!may_be_read_only()) co_return Result<void>();
+  if (may_be_sealed()) CO_TRY_VOID(co_await check_unsealed(ino));
+  if (!may_be_mirrored()) co_return Result<void>();
   CO_TRY_VOID(co_await check_above(ino));
   const auto* known = known_.find(ino);
   if (known != nullptr && known->has_other_names) co_return co_await check_all_names(ino);
@@ -91,11 +106,12 @@ awaitable<Result<void>> Ancestors::check_writable(Ino ino) {
 }
 
 awaitable<Result<void>> Ancestors::check_writable(const wire::Attr& file) {
-  if (!may_be_read_only() || file.nlink() == 0) co_return Result<void>();
-  const auto ino = file.ino();
-  const bool has_other_names = file.nlink() > 1;
-  CO_TRY_VOID(co_await check_above(file.parent()));
-  if (has_other_names) co_return co_await check_all_names(ino);
+  const auto ino = file.ino(), parent = file.parent();
+  const auto names = file.nlink();
+  if (may_be_sealed()) CO_TRY_VOID(co_await check_unsealed(parent));
+  if (!may_be_mirrored() || names == 0) co_return Result<void>();
+  CO_TRY_VOID(co_await check_above(parent));
+  if (names > 1) co_return co_await check_all_names(ino);
   co_return Result<void>();
 }
 

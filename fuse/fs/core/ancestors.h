@@ -6,26 +6,27 @@
 #include <set>
 #include <vector>
 
+#include "fuse/fs/core/inode_table.h"
 #include "fuse/fs/core/metadata_store.h"
 #include "proto/base/lru.h"
 
 namespace chordfs::fs {
 
 inline constexpr Duration kAncestorsKnownFor = 1s;
-/// This mode seals a directory for the mounts of the CSI driver: nothing below it can be written or created, while
-/// names can still be removed and moved. They notice it only in a ring with quotas, where they walk up anyway. Linux
-/// gives the set-user-ID bit of a directory no meaning.
+/// A directory with this name and mode is sealed for the mounts of the CSI driver: nothing below it can be changed.
+/// They notice it only in a ring with quotas, where they walk up anyway.
+inline constexpr const char* kSealedName = ".deleted";
 inline constexpr std::uint32_t kSealedMode = 05500;
 
 class Ancestors {
  public:
-  Ancestors(Client& client, MetadataStore& metadata, std::size_t directories_max)
-      : client_(client), metadata_(metadata), known_(directories_max), parents_(directories_max) {}
+  Ancestors(Client& client, MetadataStore& metadata, const InodeTable& inodes, std::size_t directories_max)
+      : client_(client), metadata_(metadata), inodes_(inodes), known_(directories_max), parents_(directories_max) {}
 
   /// From now on neither quotas nor read-only directories apply.
   void ignore_limits() { has_limits_ = false; }
   void honour_seals() { honours_seals_ = true; }
-  bool may_be_read_only() const { return has_limits_ && client_.has_mirrors(); }
+  bool may_be_read_only() const { return may_be_mirrored() || may_be_sealed(); }
   /// This mount has moved the inode.
   void moved(Ino ino) { known_.erase(ino); }
   /// Walks that begin from now on use nothing that was asked for before.
@@ -33,12 +34,9 @@ class Ancestors {
 
   /// Returns the directory itself and those above it, as far as they have quotas.
   awaitable<Result<std::vector<Ino>>> with_quota(Ino dir);
-  /// Does the same for a write or a new inode, and fails with read_only below a sealed directory.
-  awaitable<Result<std::vector<Ino>>> to_charge(Ino dir);
-  /// Fails with read_only for an open file that was removed from below a sealed directory. Directories that were
-  /// removed after it lead there for as long as the trash has them.
-  awaitable<Result<void>> check_removed_from(Ino dir);
-  /// Fails with read_only in a mirror, and for a file that has any name in one.
+  /// Fails with read_only at or below a sealed directory. What was removed leads there for as long as the trash has it.
+  awaitable<Result<void>> check_unsealed(Ino ino);
+  /// Fails with read_only there too, in a mirror, and for a file that has any name in a mirror.
   awaitable<Result<void>> check_writable(Ino ino);
   /// Does the same for an open file. It asks nothing that would recall another mount's write delegation.
   awaitable<Result<void>> check_writable(const wire::Attr& file);
@@ -55,8 +53,11 @@ class Ancestors {
     Time asked{};
     std::uint64_t generation = 0;
   };
-  /// The last two fail at a sealed directory.
-  enum class Walk : std::uint8_t { plain, unless_sealed, through_removed };
+  /// The second one passes through removed inodes, and fails at a sealed directory.
+  enum class Walk : std::uint8_t { plain, to_seal };
+  bool may_be_mirrored() const { return has_limits_ && client_.has_mirrors(); }
+  bool may_be_sealed() const { return honours_seals_ && client_.has_quotas(); }
+  awaitable<Result<bool>> has_sealed_name(Ino dir, Ino parent);
   static Known known_of(const wire::Attr& attr);
   awaitable<Result<std::vector<Ino>>> select(Ino ino, bool Known::* wanted, Walk walk = Walk::plain);
   bool is_fresh(Time asked, std::uint64_t generation) const;
@@ -72,6 +73,7 @@ class Ancestors {
 
   Client& client_;
   MetadataStore& metadata_;
+  const InodeTable& inodes_;
   Lru<Ino, Known> known_;
   Lru<Ino, Parents> parents_;
   std::uint64_t generation_ = 0;

@@ -61,7 +61,7 @@ class Core {
   WriteDelegations writers{client, answers, session};
   Delegations delegations;
   MetadataStore metadata;
-  Ancestors ancestors{client, metadata, sizes.directories};
+  Ancestors ancestors{client, metadata, inodes, sizes.directories};
   ChangesInProgress changes;
   TrashWait trash{client};
 };

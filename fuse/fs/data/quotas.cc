@@ -131,7 +131,7 @@ awaitable<Result<std::uint64_t>> Quotas::added_by(std::shared_ptr<InodeState> fi
 
 awaitable<Result<Quotas::Charge>> Quotas::charge_name(Ino dir) {
   if (!core_.client.has_quotas()) co_return Charge();
-  CO_TRY(auto dirs, co_await core_.ancestors.to_charge(dir));
+  CO_TRY(auto dirs, co_await core_.ancestors.with_quota(dir));
   co_return co_await charge(std::move(dirs), wire::amount_of(0, 1), 0);
 }
 
@@ -152,13 +152,10 @@ awaitable<Result<Quotas::Charge>> Quotas::charge_copy(std::shared_ptr<InodeState
 
 awaitable<Result<Quotas::Charge>> Quotas::charge_change(std::shared_ptr<InodeState> file, Replacement change) {
   if (!core_.client.has_quotas() || change.filled.empty()) co_return Charge();
-  if (file->attr.nlink() == 0) {
-    CO_TRY_VOID(co_await core_.ancestors.check_removed_from(file->attr.parent()));
-    co_return Charge();
-  }
+  if (file->attr.nlink() == 0) co_return Charge();
   // A file that was opened before an upgrade has learnt its directory since, which is no change of its version.
   if (file->attr.parent() == 0) CO_TRY_VOID(co_await core_.metadata.get_attr(file->ino));
-  CO_TRY(auto dirs, co_await core_.ancestors.to_charge(file->attr.parent()));
+  CO_TRY(auto dirs, co_await core_.ancestors.with_quota(file->attr.parent()));
   if (dirs.empty()) co_return Charge();
   // Another mount may have truncated the file or punched a hole, so that what seems to count already does not.
   // It cannot while it waits for a recall, in which the kernel writes mapped pages back: a query would wait behind it.

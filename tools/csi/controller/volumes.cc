@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <string_view>
 
 #include "fuse/fs/core/ancestors.h"
 #include "proto/base/at_once.h"
@@ -28,6 +29,7 @@ namespace chordfs::csi {
 namespace {
 constexpr std::size_t kVolumesPurgedAtOnce = 4;
 constexpr Duration kAbandonedAfter = 24h;
+static_assert(std::string_view(kDeletedVolumes) == fs::kSealedName);
 
 Result<void> check_capabilities(const google::protobuf::RepeatedPtrField<v1::VolumeCapability>& capabilities) {
   if (capabilities.empty()) return {Errc::invalid, "the request has no volume capabilities"};
