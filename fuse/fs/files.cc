@@ -85,6 +85,9 @@ void Files::add(std::shared_ptr<InodeState> inode, const memo::Handle& what, Mem
   file->memo = std::move(memo);
   file->epoch = what.epoch();
   file->is_read_only = what.read_only();
+  file->is_of_nfs_server = what.of_nfs_server();
+  file->is_nfs_holder = what.nfs_holder();
+  if (what.nfs_holder()) inode->failures.add_nfs_holder(what.epoch());
   inode->is_executed |= what.executes();
   if (!what.read_only()) ++inode->write_handles;
   file->reported = inode->failures.mark();
@@ -119,6 +122,30 @@ void Files::skip_earlier_losses() {
   for (const auto& [handle, file] : handles_)
     if (const auto& loss = file->inode->loss; loss && loss.number() < file->memo.number())
       file->reported = file->inode->failures.mark();
+}
+
+void Files::update_memo(OpenFile& file) {
+  if (!file.memo) return;
+  auto head = file.memo.head();
+  head.mutable_handle()->set_of_nfs_server(file.is_of_nfs_server);
+  head.mutable_handle()->set_nfs_holder(file.is_nfs_holder);
+  core_.memos.replace(file.memo, head);
+}
+
+void Files::note_nfs_server(Handle handle) {
+  auto& file = *handles_.at(handle);
+  file.is_of_nfs_server = true;
+  update_memo(file);
+}
+
+Result<void> Files::note_nfs_holder(OpenFile& file) {
+  auto& failures = file.inode->failures;
+  TRY_VOID(failures.check_not_fenced(file.epoch));
+  file.is_nfs_holder = true;
+  file.reported = failures.mark();
+  failures.add_nfs_holder(file.epoch);
+  update_memo(file);
+  return {};
 }
 
 // ---- Opening ----
@@ -190,6 +217,8 @@ awaitable<Result<bool>> Files::lock(Handle handle, wire::FileLock lock, std::sha
   CO_TRY_VOID(co_await usable(handle));
   // Nobody can write a file of a snapshot, so no lock of it is in the way of anything.
   if (file->inode->read_only) co_return false;
+  if (file->is_stateless() && lock.type() != wire::FileLock::NONE && is_open(handle))
+    CO_TRY_VOID(note_nfs_holder(*file));
   const auto owner = owner_of(lock);
   auto done = co_await locks_.set(file, std::move(lock), std::move(interruption));
   if (done && !is_open(handle)) co_await locks_.abandon(std::move(file), owner);
@@ -306,6 +335,28 @@ awaitable<Result<void>> Files::end_repeated_write(Handle handle, CallNumber call
 
 awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source,
                                      const PageChanges* changes) {
+  if (const auto file = find(handle); file && (*file)->is_of_nfs_server && source != Source::mapping)
+    return write_durably(*file, offset, std::move(bytes), call);
+  return take_write(handle, offset, std::move(bytes), call, source, changes);
+}
+
+awaitable<Result<void>> Files::write_durably(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes,
+                                             CallNumber call) {
+  const auto& failures = file->inode->failures;
+  // It is not known when an earlier worker has begun the write.
+  const bool is_repeated = core_.outcomes.has(call);
+  const auto epoch = is_repeated ? file->epoch : core_.errors.epoch();
+  const auto begun = is_repeated ? file->reported : failures.mark();
+  CO_TRY_VOID(co_await take_write(file->handle, offset, std::move(bytes), call, Source::synchronous_call, nullptr));
+  CO_TRY_VOID(co_await sync(file->inode->ino, file->handle, call));
+  // Another client's call may have taken the report of a loss.
+  if (const auto* error = failures.since(begun); error != nullptr && !file->is_harmless(*error, begun))
+    co_return *error;
+  co_return failures.check_not_fenced(epoch);
+}
+
+awaitable<Result<void>> Files::take_write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
+                                          Source source, const PageChanges* changes) {
   if (core_.outcomes.has(call)) co_return co_await end_repeated_write(handle, call, source);
   const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(const auto file, find(handle));
@@ -348,7 +399,7 @@ awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Byt
 
 bool Files::try_write(Handle handle, std::uint64_t offset, const Bytes& bytes, Placing placing, CallNumber call) {
   const auto found = handles_.find(handle);
-  if (found == handles_.end() || has_write_limits()) return false;
+  if (found == handles_.end() || found->second->is_of_nfs_server || has_write_limits()) return false;
   const auto& file = *found->second;
   auto& inode = *file.inode;
   if (!file.usable() || inode.read_only || !inode.locks.none() || core_.lacks_attr(inode)) return false;
@@ -360,12 +411,12 @@ bool Files::try_write(Handle handle, std::uint64_t offset, const Bytes& bytes, P
 
 awaitable<Result<void>> Files::flush(Handle handle, WriteBehind::After after) {
   CO_TRY(auto file, find(handle));
-  CO_TRY_VOID(file->usable());
+  if (!file->is_stateless()) CO_TRY_VOID(file->usable());
   const WriteInProgress writing(core_.runtime(), file->inode->writer);
   auto done = co_await writes_.commit(file->inode, after);
   // After this commit the mount may no longer be the file's writer: then another lease has to cover the kernel's pages.
   coherence_.cover(*file->inode);
-  CO_TRY_VOID(file->usable());
+  if (!file->is_stateless()) CO_TRY_VOID(file->usable());
   if (done) co_return file->take_error();
   file->reported = file->inode->failures.mark();
   co_return done;
@@ -433,6 +484,7 @@ awaitable<void> Files::release(Handle handle) {
   if (!inode->locks.none()) pending.emplace(locks_.releases(), inode->ino);
   auto closing = locks_.begin_close(*file);
   if (!file->is_read_only) --inode->write_handles;
+  if (file->is_nfs_holder) inode->failures.remove_nfs_holder(file->epoch);
   reader_.note_closed(handle);
   const auto is_last = [&] { return inode->handles - inode->closing_handles == 1; };
   // An unmount clears the timeout, but must find the data for its final flush.

@@ -62,6 +62,7 @@ class Files {
   /// An inherited loss does not concern handles that were opened after it.
   void skip_earlier_losses();
   void note_direct_io(Handle handle) { handles_.at(handle)->is_direct = true; }
+  void note_nfs_server(Handle handle);
   bool is_open(Handle handle) const { return handles_.contains(handle); }
   /// The open file; an error if something that its program wrote or locked was lost.
   awaitable<Result<std::shared_ptr<OpenFile>>> usable(Handle handle);
@@ -70,6 +71,12 @@ class Files {
   /// Returns true if a quota or a read-only directory might refuse a write.
   bool has_write_limits() const;
   Result<std::shared_ptr<OpenFile>> find(Handle handle) const;
+  awaitable<Result<void>> take_write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source,
+                                     const PageChanges* changes);
+  awaitable<Result<void>> write_durably(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes,
+                                        CallNumber call);
+  Result<void> note_nfs_holder(OpenFile& file);
+  void update_memo(OpenFile& file);
   awaitable<Result<void>> end_repeated_write(Handle handle, CallNumber call, Source source);
   awaitable<Result<Bytes>> read_unless_fenced(std::shared_ptr<OpenFile> file, std::uint64_t offset, std::size_t size,
                                               Destination to);

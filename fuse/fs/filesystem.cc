@@ -313,6 +313,9 @@ awaitable<Result<Bytes>> FileSystem::read(Handle handle, std::uint64_t offset, s
 void FileSystem::note_direct_io(Handle handle) {
   impl_->files.note_direct_io(handle);
 }
+void FileSystem::note_nfs_server(Handle handle) {
+  impl_->files.note_nfs_server(handle);
+}
 awaitable<Result<void>> FileSystem::check_usable(Handle handle) {
   CO_TRY_VOID(co_await impl_->files.usable(handle));
   co_return Result<void>();

@@ -115,6 +115,8 @@ class FileSystem {
                                 Destination to = Destination::page_cache);
   /// The handle's writes bypass the page cache. The caller drops the pages from each write's offset on.
   void note_direct_io(Handle handle);
+  /// The handle serves many clients, and each write through it is durable (core/inode/open_file.h).
+  void note_nfs_server(Handle handle);
   /// Fails if the handle's file has lost locks or data.
   awaitable<Result<void>> check_usable(Handle handle);
   struct OpenState {

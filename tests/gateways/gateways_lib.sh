@@ -71,7 +71,7 @@ wait_for_server() {  # wait_for_server NAME CONDITION...
 listens() { on_host "$1" ss -Hltn "sport = $2" | contains .; }
 
 # A host has metadata write-back by default, but the test may run in a container.
-gateway_options=nodirsync,$(from_page "${fstab_block:-/etc/fstab}" | awk '$3 == "chordfs" { print $4 }')
+gateway_options=nodirsync,$(from_page /etc/fstab | awk '$3 == "chordfs" { print $4 }')
 mount_gateway() {
   start_server fuse "$1" "$bin/chordfs-mount" /mnt/dht --via "$(via a b c)" -f -o "$gateway_options"
   wait_for_server "fuse$1" on_host "$1" mountpoint -q /mnt/dht
@@ -91,7 +91,8 @@ remount_gateway() {
     mount_gateway "$1"
   done
 }
-kill_worker() { kill -s KILL "$(pgrep -n -P "${server_pid[fuse$1]}")"; }
+signal_worker() { kill -s "$2" "$(pgrep -n -P "${server_pid[fuse$1]}")"; }  # signal_worker HOST SIGNAL
+kill_worker() { signal_worker "$1" KILL; }
 
 start_nfs() {
   if [ -z "${server_pid[rpcbind$1]-}" ]; then

@@ -115,6 +115,26 @@ open_and_lock() {  # open_and_lock CLIENT FILE
   ok "$1" write 1 1
 }
 
+step "a file whose lock a silent gateway has lost is usable once the holder has closed it"
+may_lose fuse1 /shared/revoked
+ok v3 put revoked 0
+open_and_lock nfs1 revoked
+ok nfs1 fsync
+signal_worker 1 STOP
+wait_until "the lock is revoked" 60 replies ok direct lock
+signal_worker 1 CONT
+replies EIO nfs1 write 2 2 || expect EIO nfs1 fsync
+expect 01 direct read
+ok direct close
+ask nfs1 close >/dev/null
+# The client closes the file at the server in the background.
+wait_until "NFSv3 reads the file" 60 replies 01 v3 get revoked
+for client in nfs1 v3; do
+  checksum=$(ask $client fill revoked 3)
+  expect "$checksum" direct checksum revoked
+done
+fails_saying 'Input/output error' on_host 1 sync /mnt/dht
+
 step "NFSv4 and SMB clients get their open files and locks back after a restart and a remount"
 for kind in nfs smb; do
   open_and_lock ${kind}1 "restart-$kind"

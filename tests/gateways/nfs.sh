@@ -62,6 +62,32 @@ mv "$shared/moved" "$(at direct)"
 expect contents v3_1 read
 ok v3_1 close
 
+step "a silent gateway loses no acknowledged write, and a client whose lock it has lost stays fenced"
+may_lose fuse1 /shared/locked
+ok direct put locked old
+ok direct put written 00000000
+connect holder "$(nfs_url 1 4)"
+ok holder open locked
+ok holder lock
+ok v3_1 open written
+ok v3_1 write 0 1
+kill_worker 1
+for offset in {1..6}; do ok v3_1 write "$offset" 1; done
+signal_worker 1 STOP
+ok direct open written
+ok direct write 7 2
+ok direct close
+ok direct open locked
+wait_until "the lock is revoked" 60 replies ok direct lock
+signal_worker 1 CONT
+expect NFS4ERR_IO holder write 0 new
+expect old direct read
+ok direct close
+expect 11111112 direct get written
+ok v3_1 close
+fails_saying 'Input/output error' on_host 1 sync /mnt/dht
+connect_v4
+
 # libnfs 4.0 sends wrong sequence numbers after a lock request, so each client makes only one. kernel_clients.sh does more.
 step "an NFSv4 lock outlasts the mount's worker, and excludes the other gateway and a direct mount"
 ok v4_1 open file

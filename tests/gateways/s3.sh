@@ -5,7 +5,6 @@
 . "$(dirname "$0")/../mount/lib/lib.sh"
 s3_home=/usr/local/lib/chordfs-tests/s3
 [ -e $s3_home/installed ] || skip "rclone and boto3 are missing: tests/gateways/install.sh"
-fstab_block='/etc/fstab for S3'
 # shellcheck source=tests/gateways/gateways_lib.sh
 . "$root/tests/gateways/gateways_lib.sh"
 

@@ -226,7 +226,20 @@ static std::uint32_t permissions_for(int flags) {
   return (access != O_WRONLY ? R_OK : 0) | (access != O_RDONLY || (flags & O_TRUNC) ? W_OK : 0);
 }
 
-void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber call, bool maps_direct_files) {
+/// Reading /proc would slow each open down. The answer expires, because thread IDs are used again.
+bool Operations::is_from_nfs_server(const Request& request) {
+  constexpr Duration kKnownFor = 1s;
+  const auto thread = request.process();
+  const auto now = files_.client().runtime().now();
+  if (const auto* known = nfs_threads_.find(thread); known == nullptr || now >= known->second)
+    nfs_threads_.put(thread, {is_nfs_server(thread), now + kKnownFor});
+  return nfs_threads_.find(thread)->first;
+}
+
+void Operations::describe(fuse_file_info& info, const Opened& opened, const Request& request, bool maps_direct_files) {
+  const auto call = request.number();
+  const bool is_nfs = is_from_nfs_server(request);
+  if (is_nfs) files_.note_nfs_server(opened.handle);
   info.fh = opened.handle;
   info.keep_cache = opened.unchanged;
   const auto access = access_of(info.flags);
@@ -240,7 +253,7 @@ void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber
     past_pages_[opened.handle] = memos_.put(head);
     files_.note_direct_io(opened.handle);
   }
-  if ((info.flags & O_DSYNC) && access == Access::read_write) {
+  if ((is_nfs || (info.flags & O_DSYNC)) && access == Access::read_write) {
     memo::Head head;
     head.set_call(call);
     head.set_synchronous(opened.handle);
@@ -252,7 +265,7 @@ void Operations::describe(fuse_file_info& info, const Opened& opened, CallNumber
 }
 
 awaitable<void> Operations::reply_created(Request request, Opened opened, fuse_file_info info, bool maps_direct_files) {
-  describe(info, opened, request.number(), maps_direct_files);
+  describe(info, opened, request, maps_direct_files);
   // A program that creates a file only to read it waits for others to write it.
   if (access_of(info.flags) == Access::read_only && maps_direct_files) info.direct_io = 1;
   if (!request.created(opened.attr, info)) co_await release_handle(opened.attr.ino(), opened.handle);
@@ -349,7 +362,7 @@ awaitable<void> Operations::open(Request request, Ino ino, fuse_file_info info, 
     co_await files_.release(opened->handle);
     co_return request.finish(ESTALE);
   }
-  describe(info, *opened, request.number(), maps_direct_files);
+  describe(info, *opened, request, maps_direct_files);
   direct_reads_.opened(*opened);
   if (access == Access::read_only && !is_all_direct_ && !files_.is_in_snapshot(ino))
     info.direct_io = (maps_direct_files && direct_reads_.is_needed(opened->attr, info.flags)) ||

@@ -161,7 +161,8 @@ class Operations {
   awaitable<Result<Opened>> open_file(Ino ino, int flags, CallNumber call);
   awaitable<void> reply_created(Request request, Opened opened, fuse_file_info info, bool maps_direct_files);
   awaitable<void> release_handle(Ino ino, Handle handle);
-  void describe(fuse_file_info& info, const Opened& opened, CallNumber call, bool maps_direct_files);
+  void describe(fuse_file_info& info, const Opened& opened, const Request& request, bool maps_direct_files);
+  bool is_from_nfs_server(const Request& request);
 
   ShownAs shown_as(Ino ino) const {
     return {
@@ -208,11 +209,13 @@ class Operations {
                                   [this] { return files_.client().has_outage(); }};
   Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   Lru<pid_t, std::pair<uid_t, Time>> users_{kThreadsMax};
+  Lru<pid_t, std::pair<bool, Time>> nfs_threads_{kThreadsMax};
   fs::Memos& memos_;
   const Subtree subtree_;
   /// Opened so that the kernel writes past its pages, also if O_APPEND is cleared since.
   std::map<Handle, fs::Memo> past_pages_;
-  /// Opened with O_DSYNC. The kernel passes that flag with writes, but not with copies and allocations.
+  /// Opened with O_DSYNC, or by an NFS server. The kernel passes that flag with writes, but not with copies and
+  /// allocations.
   std::map<Handle, fs::Memo> synchronous_;
   /// How much is still to come of a write(2) that the kernel may have split.
   std::uint64_t rest_of_call(const Request& request, Handle handle, std::uint64_t offset, std::size_t size);

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 
 #include "proto/base/result.h"
 
@@ -33,12 +34,18 @@ class Failures {
   /// Fails if a handle or a call of this epoch is fenced.
   Result<void> check_not_fenced(std::uint64_t epoch) const;
 
+  /// An NFS server has locked through a handle of this epoch, or has closed such a handle.
+  void add_nfs_holder(std::uint64_t epoch) { nfs_holders_.insert(epoch); }
+  void remove_nfs_holder(std::uint64_t epoch) { nfs_holders_.extract(epoch); }
+  bool has_fenced_nfs_holder() const { return !nfs_holders_.empty() && *nfs_holders_.begin() <= fenced_epoch_; }
+
  private:
   std::optional<Error> last_;
   Mark count_ = 0;
   Mark stored_at_ = 0;  ///< A commit has made up for the failures until then.
   Mark lost_at_ = 0;
   std::uint64_t fenced_epoch_ = 0;
+  std::multiset<std::uint64_t> nfs_holders_;
 };
 
 }  // namespace chordfs::fs
