@@ -70,6 +70,7 @@ struct VolumeProbe {
   std::uint64_t filesystem = 0;
   std::string owner = {};  ///< The second line of the marker. Versions before 0.4 wrote none.
   DeviceKind kind = {};
+  bool is_on_root_filesystem = false;
 };
 
 /// This is a further disk of a node. It has its own threads, so a disk that hangs stops no other.

@@ -35,6 +35,13 @@ void drop_slow_disks(std::vector<BlockDisk*>& disks) {
   });
 }
 
+wire::DiskRecord new_record(Runtime& runtime, std::string path) {
+  wire::DiskRecord record;
+  record.set_identity(random_uuid(runtime).bytes());
+  record.set_path(std::move(path));
+  return record;
+}
+
 }  // namespace
 
 Disks::Disks(Runtime& runtime, Disk& first, std::function<void()> changed)
@@ -49,11 +56,7 @@ std::unique_ptr<BlockDisk> Disks::make(wire::DiskRecord record) {
 
 BlockDisk& Disks::candidate(const std::string& path) {
   auto& disk = candidates_[path];
-  if (disk) return *disk;
-  wire::DiskRecord record;
-  record.set_identity(random_uuid(runtime_).bytes());
-  record.set_path(path);
-  disk = make(std::move(record));
+  if (!disk) disk = make(new_record(runtime_, path));
   return *disk;
 }
 
@@ -62,10 +65,8 @@ BlockDisk& Disks::candidate(const std::string& path) {
 awaitable<Result<void>> begin_with_forgotten_disks(Runtime& runtime, Disk& records, std::vector<std::string> paths) {
   wire::DiskRecords list;
   for (auto& path : paths) {
-    auto& record = *list.add_disks();
+    auto& record = *list.add_disks() = new_record(runtime, std::move(path));
     record.set_number(static_cast<DiskNumber>(list.disks_size()));
-    record.set_identity(random_uuid(runtime).bytes());
-    record.set_path(std::move(path));
     record.set_use(wire::DiskRecord::FORGOTTEN);
   }
   return records.update([sealed = seal_record(kDisksKey, list.SerializeAsString())](const RecordView& view) {
@@ -145,9 +146,10 @@ awaitable<Result<std::vector<std::string>>> Disks::load(std::vector<std::string>
 /// The configuration may go on naming a disk that was forgotten, and that must not keep the node from starting.
 bool Disks::is_left_out(const std::string& path, const Result<VolumeProbe>& found) {
   const auto* forgotten = found ? with_marker(found->marker) : nullptr;
-  const auto was_here = [&](const auto& one) { return one.second->record().path() == path; };
-  if (forgotten == nullptr && std::ranges::none_of(disks_, was_here)) return false;
+  if (forgotten == nullptr && !has_had_path(path)) return false;
   auto usable = found ? check_new(path, *found) : found.error();
+  if (usable && found->is_on_root_filesystem)
+    usable = Error{Errc::invalid, "it is on the root filesystem, so it may be the mount point of a missing disk"};
   if (forgotten != nullptr) usable = Error{Errc::not_permitted, "it was removed with chordfs disk forget"};
   if (!usable) left_out_.push_back(fmt::format("{} is not used: {}", path, usable.error().context));
   return !usable;
@@ -162,7 +164,19 @@ Result<void> Disks::set_owner(DiskOwner owner) {
   return {};
 }
 
+/// Some record keeps the vacated path, because the node's options may still name it.
 BlockDisk& Disks::move_to(BlockDisk& disk, const std::string& path) {
+  const auto vacated = disk.record().path();
+  auto* const displaced = with_path(path);
+  auto& moved = set_path(disk, path);
+  if (displaced != nullptr && displaced->number() != 0)
+    set_path(*displaced, vacated);
+  else if (!has_had_path(vacated))
+    add_record(new_record(runtime_, vacated));
+  return moved;
+}
+
+BlockDisk& Disks::set_path(BlockDisk& disk, const std::string& path) {
   auto record = disk.record();
   record.set_path(path);
   auto moved = make(std::move(record));
@@ -215,6 +229,10 @@ BlockDisk* Disks::with_path(const std::string& path) const {
   for (const auto& [number, disk] : disks_)
     if (disk->record().path() == path && !disk->is_forgotten()) return disk.get();
   return nullptr;
+}
+
+bool Disks::has_had_path(const std::string& path) const {
+  return std::ranges::any_of(disks_, [&](const auto& one) { return one.second->record().path() == path; });
 }
 
 BlockDisk* Disks::with_marker(const std::optional<std::string>& marker) const {

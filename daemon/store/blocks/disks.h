@@ -118,6 +118,8 @@ class Disks {
   /// Returns a disk with a new identity, which is not part of the node yet.
   BlockDisk& candidate(const std::string& path);
   BlockDisk* with_path(const std::string& path) const;
+  /// Forgotten disks count too.
+  bool has_had_path(const std::string& path) const;
   Result<BlockDisk*> further_disk(const std::string& path) const;
   BlockDisk* with_marker(const std::optional<std::string>& marker) const;
   Result<void> check_filesystem(const std::string& path, const VolumeProbe& found, const BlockDisk* known) const;
@@ -137,6 +139,7 @@ class Disks {
   Result<void> check_space_to_drain() const;
   std::uint64_t stored_bytes() const;
   BlockDisk& move_to(BlockDisk& disk, const std::string& path);
+  BlockDisk& set_path(BlockDisk& disk, const std::string& path);
   awaitable<Result<void>> save();
   awaitable<void> watch(DiskNumber number);
   std::string_view state_of(const BlockDisk& disk) const;

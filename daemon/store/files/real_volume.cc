@@ -23,6 +23,7 @@ Result<VolumeProbe> RealVolume::look() const {
   if (failure != 0 || !S_ISDIR(status.st_mode))
     return {Errc::not_found, directory_.string() + " is not a directory: mount its disk, and create it there"};
   VolumeProbe probe{.marker = {}, .is_empty = true, .filesystem = status.st_dev, .kind = device_kind_of(directory_)};
+  probe.is_on_root_filesystem = ::stat("/", &status) == 0 && status.st_dev == probe.filesystem;
   std::error_code error;
   for (std::filesystem::directory_iterator entry(directory_, error), end; !error && entry != end;
        entry.increment(error)) {

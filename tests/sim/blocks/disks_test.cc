@@ -86,6 +86,27 @@ TEST_F(DiskCommands, ADiskIsKnownAtAnotherMountPointButNotAtTwo) {
   runtime.run(next_start.stop());
 }
 
+TEST_F(DiskCommands, APathThatADiskHasLeftDoesNotStopLaterStarts) {
+  put_on(kB, 0);
+  const auto marker = disks().find(kB)->marker();
+  // The first time the disk takes the place of a dead one, and then a new mount point.
+  for (const auto& [from, to] : {std::pair("/b", "/a"), std::pair("/a", "/c")}) {
+    power_off();
+    platter.set_state(from, VolumeState::broken);
+    platter.attach(to, kDiskBytes);
+    records = platter.open(runtime);
+    ASSERT_TRUE(runtime.run(records->extra_volume(to)->open(marker)));
+    for (int start = 0; start < 2; ++start) {
+      reboot({from, to});
+      EXPECT_EQ(ls(to).state(), "active");
+      EXPECT_EQ(ls(to).blocks(), 1U);
+      EXPECT_EQ(ls("/b").state(), "failed");
+    }
+  }
+  EXPECT_EQ(ls("/a").state(), "");
+  EXPECT_EQ(forget("/b"), Errc::ok);
+}
+
 TEST_F(DiskCommands, ADrainNeedsSpaceForAllDrainingDisksAndTheirDamagedBlocks) {
   put_on(kA, 0, 25);
   put_on(kB, 25, 25);
