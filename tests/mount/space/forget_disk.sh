@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A disk with the only replicas of blocks fails. `chordfs disk forget` refuses it, and with --force does not say that it
-# may be removed.
+# may be removed. A drain ends when its target fails, and the empty mount point of a forgotten disk is not used.
 # shellcheck source=tests/mount/lib/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
@@ -43,4 +43,37 @@ restart_node c
 restart_node e
 wait_until "the disk is forgotten" 60 chordfs disk forget "$(peer b)" "$d"
 step "while nodes are down it is unknown what other replicas exist, and the disk is not forgotten"
+
+for name in b c e; do stop_node $name; done
+d=$work/data
+small_disks 64 f
+small_disks 2048 source target
+node_options=(--replicas 1 --data "$d/source")
+start_ring f
+CHORDFS_VIA=$(peer f)
+head -c 48M /dev/urandom | chordfs put - /file
+chordfs disk add "$(peer f)" "$d/target"
+chordfs repair-rate 1M
+fails_saying 'add a disk' timeout 300 "$bin/chordfs" disk drain "$(peer f)" "$d/source" &
+drain=$!
+is_draining() { chordfs disk ls "$(peer f)" | grep draining >/dev/null; }
+wait_until "the drain has begun" 60 is_draining
+umount -l "$d/target"
+wait_until "the disk counts as failed" 60 has_failed f
+chordfs repair-rate 100M
+wait $drain
+step "a drain ends when only the half of the first disk is left that is kept for metadata"
+
+chordfs disk forget "$(peer f)" "$d/target" --force
+stop_node f
+node_options+=(--data "$d/target")
+if [ "$(stat -c %d "$d/target")" = "$(stat -c %d /)" ]; then
+  restart_node f
+  is "what is under the mount point" "$(ls -A "$d/target")" ""
+  stop_node f
+fi
+small_disks 2048 target
+restart_node f
+chordfs disk ls "$(peer f)" | grep "active .*$d/target" >/dev/null || fail "the new disk is not used"
+step "a start takes a new disk in the place of a forgotten one, but not its empty mount point"
 finish
