@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
+
 #include "proto/wire/limits.h"
 #include "tools/sim/world/world.h"
 
@@ -87,6 +89,18 @@ struct LocalClientTest : testing::Test {
   LocalClient other{world.runtime(), ring};
 };
 }  // namespace
+
+TEST_F(LocalClientTest, NewInodeNumbersDifferAsDoubles) {
+  constexpr std::size_t kCount = 10'000;
+  const auto last_arc = static_cast<ArcNumber>(client.arcs().count() - 1);
+  std::set<double> rounded;
+  for (std::size_t i = 0; i < kCount; ++i) {
+    const auto ino = client.new_ino(last_arc);
+    ASSERT_EQ(client.arc_of_ino(ino), last_arc);
+    rounded.insert(static_cast<double>(ino));
+  }
+  EXPECT_EQ(rounded.size(), kCount);
+}
 
 TEST_F(LocalClientTest, TransactionsOverTwoArcsAreWhole) {
   auto dir = make_directory(kRootIno, "d", 3);

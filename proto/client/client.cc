@@ -1,6 +1,7 @@
 #include "proto/client/client.h"
 
 #include <limits>
+#include <utility>
 
 #include "proto/wire/limits.h"
 
@@ -8,9 +9,12 @@ namespace chordfs {
 
 std::uint64_t Client::new_ino(ArcNumber arc) {
   constexpr std::uint64_t kInARow = 4096;
+  // Node.js holds st_ino in a double, which drops up to 11 low bits. An odd stride also keeps the low 32 bits apart.
+  constexpr std::uint64_t kStride = (1U << 11U) + 1;
   const int bits = arcs().bits();
-  while (next_ino_ % kInARow == 0 || next_ino_ <= kRootIno) next_ino_ = runtime().random() >> bits;
-  return next_ino_++ | (bits == 0 ? 0 : std::uint64_t{arc} << (64 - bits));
+  while (next_ino_ % kInARow == 0 || next_ino_ <= kRootIno || next_ino_ > ~std::uint64_t{0} >> bits)
+    next_ino_ = runtime().random() >> bits;
+  return std::exchange(next_ino_, next_ino_ + kStride) | (bits == 0 ? 0 : std::uint64_t{arc} << (64 - bits));
 }
 
 std::string Client::new_block(std::uint64_t ino, ClassNumber storage_class) {
