@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fuse/mount/caller/system_call.h"
+#include "proto/base/at_end.h"
 
 namespace chordfs::mount {
 namespace {
@@ -13,8 +14,18 @@ constexpr Duration kRenameLookupsWithin = 60s;
 constexpr Duration kUsualLookupsWithin = 1s;
 /// Only so many other names of a file are checked, so that a lookup does not grow with the number of hard links.
 constexpr std::size_t kOtherNamesMax = 8;
+/// Each finds the same inode again only if another exchange has come just before it.
+constexpr int kExchangeLookupsMax = 128;
 /// An invalidation that takes longer probably waits for the very program whose lookup is being answered.
 constexpr Duration kInvalidatedWithin = 500ms;
+
+bool is_exchanging(pid_t thread) {
+  return system_call_of(thread).value_or(SystemCall()).is_exchange();
+}
+
+bool has_hard_links(const wire::Attr& attr) {
+  return attr.type() != wire::FILE_DIRECTORY && attr.nlink() > 1;
+}
 
 }  // namespace
 
@@ -23,19 +34,23 @@ awaitable<void> MovedNames::stop() {
   co_await tasks_.join();
 }
 
-bool MovedNames::may_have_moved(const wire::Attr& attr, Ino dir, const std::string& name) const {
-  return inodes_.refers_to(attr.ino()) && inodes_.at({dir, name}) != attr.ino();
+bool MovedNames::may_have_moved(const wire::Attr& attr, Ino dir, const std::string& name, pid_t thread) {
+  if (!inodes_.refers_to(attr.ino())) return false;
+  const Name place{dir, name};
+  return inodes_.at(place) != attr.ino() || found_before(attr.ino(), place, thread).has_value();
 }
 
 awaitable<std::vector<std::pair<MovedNames::Name, Time>>> MovedNames::old_names(const wire::Attr& attr,
-                                                                                const Name& place) {
+                                                                                const Name& place, pid_t thread) {
   const bool is_directory = attr.type() == wire::FILE_DIRECTORY;
   const auto now = files_.client().runtime().now();
+  // A name that another exchange has just moved back would pass for a hard link.
+  const bool may_be_link = has_hard_links(attr) && !is_exchanging(thread);
   std::vector<std::pair<Name, Time>> old;
   for (auto& [name, looked_up_at] : inodes_.names_of(attr.ino(), kOtherNamesMax)) {
     const bool changes_parent = is_directory && name.dir != place.dir;
     if (!changes_parent && now > looked_up_at + kRenameLookupsWithin) continue;
-    if (!is_directory && attr.nlink() > 1) {
+    if (may_be_link) {
       const auto there = co_await files_.lookup(name.dir, name.name);
       if (there ? there->ino() == attr.ino() : there.code() != Errc::not_found) continue;
     }
@@ -49,11 +64,36 @@ awaitable<void> MovedNames::invalidate(Name name, OneShot<Nothing> done) {
   done.set({});
 }
 
-void MovedNames::found(pid_t thread, Ino ino) {
-  if (auto* retry = retries_.find(thread)) retry->found_last = ino;
+void MovedNames::found(pid_t thread, Ino ino, Ino dir, const std::string& name) {
+  auto* retry = retries_.find(thread);
+  if (retry == nullptr) return;
+  Found entry{ino, {dir, name}};
+  if (retry->last.place != entry.place) retry->before = retry->last;
+  retry->last = std::move(entry);
 }
 
-MovedNames::Answer MovedNames::guard_rename(Ino ino, pid_t thread, Time old_name_at) {
+std::optional<MovedNames::Name> MovedNames::found_before(Ino ino, const Name& place, pid_t thread) {
+  const auto* retry = retries_.find(thread);
+  if (retry == nullptr || files_.client().runtime().now() > retry->since + kUsualLookupsWithin) return std::nullopt;
+  const auto& other = retry->last.place != place ? retry->last : retry->before;
+  return other.ino == ino ? std::optional(other.place) : std::nullopt;
+}
+
+/// The kernel needs the two inodes only for its checks, because the request has their names.
+awaitable<Result<wire::Attr>> MovedNames::other_of_exchange(wire::Attr attr, Name target, pid_t thread) {
+  const auto begun = files_.client().runtime().now();
+  const auto source = found_before(attr.ino(), target, thread).value_or(target);
+  const AtEnd end([&] { waited(thread, files_.client().runtime().now() - begun); });
+  for (int look = 0; look < kExchangeLookupsMax; ++look) {
+    const auto& place = look % 2 == 0 ? source : target;
+    auto there = co_await files_.lookup(place.dir, place.name);
+    if (!there || there->ino() != attr.ino()) co_return there;
+  }
+  if (has_hard_links(attr)) co_return attr;
+  co_return Error{Errc::bad_handle, "another mount keeps exchanging these names"};
+}
+
+MovedNames::Answer MovedNames::guard_rename(Ino ino, const Name& place, pid_t thread, Time old_name_at) {
   const auto now = files_.client().runtime().now();
   const auto call = system_call_of(thread);
   if (call ? !call->is_rename() : now > old_name_at + kUsualLookupsWithin) return Answer::entry;
@@ -62,15 +102,17 @@ MovedNames::Answer MovedNames::guard_rename(Ino ino, pid_t thread, Time old_name
     retries_.put(thread, {now});
     return Answer::stale;
   }
-  // In the retry no lookup comes from the cache, so the one before that of the target has found the source.
-  if (!call || retry->found_last != ino) return Answer::entry;
-  // An exchange with an absent target would end in ENOENT, although both names exist.
-  return call->is_exchange() ? Answer::stale : Answer::absent;
+  return call && found_before(ino, place, thread) ? Answer::absent : Answer::entry;
 }
 
 awaitable<MovedNames::Answer> MovedNames::check(wire::Attr attr, Name place, pid_t thread) {
+  if (found_before(attr.ino(), place, thread)) {
+    // An exchange with an absent target would end in ENOENT, although both names exist.
+    if (is_exchanging(thread)) co_return Answer::other_entry;
+    if (inodes_.at(place) == attr.ino()) co_return Answer::entry;
+  }
   const auto begun = files_.client().runtime().now();
-  const auto old = co_await old_names(attr, place);
+  const auto old = co_await old_names(attr, place, thread);
   if (old.empty() || tasks_.stopping()) co_return Answer::entry;
   if (inodes_.at(place) != 0) {
     inodes_.removed(place);
@@ -93,7 +135,7 @@ awaitable<MovedNames::Answer> MovedNames::check(wire::Attr attr, Name place, pid
     if (!is_dropped) old_name_at = std::max(old_name_at, looked_up_at);
   }
   waited(thread, files_.client().runtime().now() - begun);
-  co_return old_name_at == Time::min() ? Answer::entry : guard_rename(attr.ino(), thread, old_name_at);
+  co_return old_name_at == Time::min() ? Answer::entry : guard_rename(attr.ino(), place, thread, old_name_at);
 }
 
 }  // namespace chordfs::mount

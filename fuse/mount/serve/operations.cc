@@ -82,13 +82,20 @@ awaitable<void> Operations::lookup(Request request, Ino dir, std::string name) {
     invalidator_.forget_attributes(attr->ino());
     acls_forgotten_.put(attr->ino(), attr->ctime());
   }
-  if (request.has_name() && moved_names_.may_have_moved(*attr, dir, name)) {
+  const bool has_name = request.has_name();
+  if (has_name && moved_names_.may_have_moved(*attr, dir, name, thread)) {
     const auto answer = co_await moved_names_.check(*attr, {dir, name}, thread);
     if (answer == MovedNames::Answer::absent) co_return request.finish(ENOENT);
     if (answer == MovedNames::Answer::stale) co_return request.finish(ESTALE);
+    if (answer == MovedNames::Answer::other_entry) {
+      attr = co_await moved_names_.other_of_exchange(*attr, {dir, name}, thread);
+      // As for an alias, the kernel is to ignore the size.
+      if (attr) invalidator_.forget_attributes(attr->ino());
+      co_return request.entry(attr, {}, attr ? shown_as(attr->ino()) : ShownAs());
+    }
     if (answer == MovedNames::Answer::entry_without_name) request.forget_name();
   }
-  if (request.has_name()) moved_names_.found(thread, attr->ino());
+  if (has_name) moved_names_.found(thread, attr->ino(), dir, name);
   request.entry(attr, is_guarded ? Duration() : files_.entry_timeout(*attr, dir, name), shown_as(attr->ino()));
 }
 

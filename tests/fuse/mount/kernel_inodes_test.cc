@@ -265,7 +265,7 @@ TEST_F(KernelInodesTest, ANameThatAnotherMountHasJustMovedIsStaleOnceUnlikeAHard
   EXPECT_EQ(look_up("link"), MovedNames::Answer::entry);
   EXPECT_EQ(a.rename(root, "f", root, "g"), Errc::ok);
   a.make_file(root, "f");
-  EXPECT_TRUE(names.may_have_moved(b.attr(file), root, "g"));
+  EXPECT_TRUE(names.may_have_moved(b.attr(file), root, "g", 0));
   inodes.looked_up(a.make_file(root, "replaced").ino(), root, "g");
   EXPECT_EQ(look_up("g"), MovedNames::Answer::entry_without_name);
   EXPECT_EQ(look_up("g"), MovedNames::Answer::stale);
