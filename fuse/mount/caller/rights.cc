@@ -41,6 +41,10 @@ bool maps(const std::string& map, std::uint64_t id) {
 bool maps_owner(const Rights& rights, const wire::Attr& file) {
   return maps(rights.uid_map, file.uid()) && maps(rights.gid_map, file.gid());
 }
+
+bool names_nfs_server(std::string_view command) {
+  return command == "ganesha.nfsd" || command == "nfsd";
+}
 }  // namespace
 
 std::istringstream fields_in(std::string_view status, std::string_view line) {
@@ -96,8 +100,13 @@ pid_t process_of(pid_t thread) {
 }
 
 bool is_nfs_server(pid_t thread) {
-  const auto command = command_of(process_of(thread));
-  return command == "ganesha.nfsd" || command == "nfsd";
+  return names_nfs_server(command_of(process_of(thread)));
+}
+
+bool is_file_server(pid_t process) {
+  const auto command = command_of(process);
+  // Samba appends the client's address.
+  return names_nfs_server(command) || command == "rclone" || command == "smbd" || command.starts_with("smbd[");
 }
 
 Rights own_rights() {

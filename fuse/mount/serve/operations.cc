@@ -401,7 +401,7 @@ awaitable<void> Operations::finish(Request request, Ino ino, Result<void> done) 
 
 awaitable<void> Operations::flush(Request request, Ino ino, Handle handle, std::uint64_t lock_owner) {
   if (const auto file = files_.open_state(ino); file && file->has_locks)
-    files_.note_lock_holder(ino, calling_process(request));
+    files_.note_lock_holder(ino, calling_process(request).id);
   auto done = co_await files_.close(handle, lock_owner);
   twins_.unlocked_all(ino, lock_owner);
   // The mount's own descriptor would make an unmount fail.
@@ -429,7 +429,7 @@ static bool is_shared_memory(const KernelInodes& inodes, Ino ino, const wire::Fi
 awaitable<void> Operations::lock(Request request, Ino ino, Handle handle, wire::FileLock lock, bool waits) {
   const bool is_unlock = lock.type() == wire::FileLock::NONE;
   lock.set_mapped(is_shared_memory(inodes_, ino, lock) && files_.is_writable(ino));
-  files_.note_lock_holder(ino, calling_process(request));
+  files_.note_lock_holder(ino, calling_process(request).id);
   Result<bool> old = false;
   if (waits) {
     Interruptible signals(request);

@@ -170,8 +170,11 @@ class Operations {
   }
   /// Returns the caller with its process, by which the trash tells one `rm -r` from other removals.
   Caller caller_of(const Request& request);
-  /// Returns 0 for a process in another PID namespace.
-  std::uint32_t calling_process(const Request& request);
+  struct Process {
+    std::uint32_t id = 0;  ///< This is 0 in another PID namespace.
+    bool is_file_server = false;
+  };
+  Process calling_process(const Request& request);
   /// Returns the caller's user, perhaps as it was a moment ago. No permission may rest on that.
   uid_t recent_uid(const Request& request);
   awaitable<void> lookup_alias(Request request, Ino ino);
@@ -207,7 +210,7 @@ class Operations {
   Lru<Ino, std::int64_t> acls_forgotten_{kThreadsMax};
   StalledReadAhead stalled_reads_{files_.client().runtime(), kBackgroundMax / 2,
                                   [this] { return files_.client().has_outage(); }};
-  Lru<pid_t, pid_t> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
+  Lru<pid_t, Process> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   Lru<pid_t, std::pair<uid_t, Time>> users_{kThreadsMax};
   Lru<pid_t, std::pair<bool, Time>> nfs_threads_{kThreadsMax};
   fs::Memos& memos_;

@@ -34,15 +34,19 @@ uid_t Operations::recent_uid(const Request& request) {
 Caller Operations::caller_of(const Request& request) {
   auto caller = request.caller();
   caller.uid = owners().users.outside(recent_uid(request));
-  caller.process = calling_process(request);
+  const auto process = calling_process(request);
+  caller.process = process.is_file_server ? 0 : process.id;
   return caller;
 }
 
-std::uint32_t Operations::calling_process(const Request& request) {
+Operations::Process Operations::calling_process(const Request& request) {
   const auto thread = request.process();
-  if (thread <= 0) return 0;
-  if (!processes_.contains(thread)) processes_.put(thread, process_of(thread));
-  return static_cast<std::uint32_t>(*processes_.find(thread));
+  if (thread <= 0) return {};
+  if (!processes_.contains(thread)) {
+    const auto process = process_of(thread);
+    processes_.put(thread, {static_cast<std::uint32_t>(process), is_file_server(process)});
+  }
+  return *processes_.find(thread);
 }
 
 Result<void> Operations::check_owner(const wire::Attr& attr) {

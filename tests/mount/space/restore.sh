@@ -22,6 +22,18 @@ chordfs restore -r app
 is "what is back" "$(names app)" "db notes"
 is "rows" "$(sql app/db 'select count(*) from t')" 2
 
+step "what a gateway has made and removed is not temporary"
+mkdir inbox
+for server in ganesha.nfsd 'smbd[::1]' rclone; do
+  python3 -c 'import os, pathlib, sys
+pathlib.Path("/proc/self/comm").write_text(sys.argv[1])
+os.mknod("inbox/upload")
+os.unlink("inbox/upload")' "$server"
+  chordfs restore -r inbox
+  is "what is back of $server" "$(names inbox)" upload
+  mv inbox/upload "upload-$server"
+done
+
 step "--at leaves out what was made later"
 sleep 1.1
 moment=$(date '+%F %T')
