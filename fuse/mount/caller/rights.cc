@@ -163,8 +163,9 @@ bool is_hidden_root(const Rights& caller, const Rights& mount, const Rights& ini
          init.uid_map.empty();
 }
 
-bool overrides_permissions(const Rights& rights) {
-  return rights.first_namespace && (rights.capabilities >> CAP_DAC_OVERRIDE & 1U) != 0;
+bool overrides_permissions(const Rights& rights, const wire::Attr& file, std::uint32_t wanted) {
+  return is_capable(rights, CAP_DAC_OVERRIDE, &file) ||
+         (wanted == R_OK && is_capable(rights, CAP_DAC_READ_SEARCH, &file));
 }
 
 bool may_change_flags(const Rights& rights, const wire::Attr& file, std::uint32_t changed) {

@@ -66,8 +66,8 @@ std::uint64_t capabilities_in(std::string_view status, std::uint32_t uid);
 /// As capable_wrt_inode_uidgid() of Linux. Without a file, the capability must be one of the mount's namespace.
 bool is_capable(const Rights& rights, int capability, const wire::Attr* file = nullptr);
 
-/// Returns true if no mode or access control list keeps the process from reading and writing a file.
-bool overrides_permissions(const Rights& rights);
+/// Returns true if a capability gives the process the `wanted` bits of rwx, whatever the file's mode and ACL are.
+bool overrides_permissions(const Rights& rights, const wire::Attr& file, std::uint32_t wanted);
 
 /// As inode_owner_or_capable() and vfs_ioc_setflags_prepare() of Linux: to change `changed` of the flags of a file.
 bool may_change_flags(const Rights& rights, const wire::Attr& file, std::uint32_t changed);

@@ -39,6 +39,15 @@ bool SystemCall::is_lseek() const {
   return number == SYS_lseek || number == kCompatLlseek;
 }
 
+bool SystemCall::is_chmod_or_chown() const {
+#ifdef SYS_chmod
+  if (number == SYS_chmod || number == SYS_chown || number == SYS_lchown) return true;
+#endif
+  constexpr std::int64_t kFchmodat2 = 452;
+  return number == SYS_fchmod || number == SYS_fchmodat || number == kFchmodat2 || number == SYS_fchown ||
+         number == SYS_fchownat;
+}
+
 bool SystemCall::opens_by_handle() const {
   return number == SYS_open_by_handle_at;
 }

@@ -19,6 +19,7 @@ struct SystemCall {
   bool is_ftruncate() const;
   bool is_write() const;
   bool is_lseek() const;
+  bool is_chmod_or_chown() const;
   bool opens_by_handle() const;
   bool sets_ofd_lock() const;
 };

@@ -82,7 +82,7 @@ void KernelInodes::listed(Ino dir, std::string_view page) {
     const auto name = page.substr(FUSE_NAME_OFFSET_DIRENTPLUS, entry.dirent.namelen);
     if (const auto& out = entry.entry_out; out.nodeid != 0) {
       looked_up(out.nodeid, dir, name, S_ISDIR(out.attr.mode) ? out.generation : 0, out.attr.size);
-      note_owner(out.nodeid, out.attr.uid);
+      note_owner(out.nodeid, {out.attr.uid, out.attr.gid});
     }
     page.remove_prefix(std::min<std::size_t>(page.size(), FUSE_DIRENTPLUS_SIZE(&entry)));
   }
@@ -113,13 +113,17 @@ void KernelInodes::note_size(Ino ino, std::uint64_t size) {
     found->second.size_max = std::max(found->second.size_max, size);
 }
 
-void KernelInodes::note_owner(Ino ino, std::uint32_t uid) {
-  if (const auto found = inodes_.find(ino); found != inodes_.end()) found->second.owner = uid;
+void KernelInodes::note_owner(Ino ino, Owners::Shown owner) {
+  const auto found = inodes_.find(ino);
+  if (found == inodes_.end()) return;
+  found->second.has_owner = true;
+  found->second.owner = owner;
 }
 
-bool KernelInodes::has_other_owner(Ino ino, std::uint32_t uid) const {
+std::optional<Owners::Shown> KernelInodes::owner_of(Ino ino) const {
   const auto found = inodes_.find(ino);
-  return found != inodes_.end() && found->second.owner.value_or(uid) != uid;
+  if (found == inodes_.end() || !found->second.has_owner) return std::nullopt;
+  return found->second.owner;
 }
 
 std::uint64_t KernelInodes::size_max(Ino ino) const {

@@ -26,6 +26,7 @@
 
 #include "fuse/fs/handoff/memos.h"
 #include "fuse/fs/ino.h"
+#include "fuse/mount/kernel/owners.h"
 #include "proto/base/task.h"
 #include "proto/client/client.h"
 
@@ -77,10 +78,10 @@ class KernelInodes {
   bool refers_to(Ino ino) const { return inodes_.contains(ino); }
   /// A reply or a notification may have raised the kernel's size to this. A smaller one may have been ignored.
   void note_size(Ino ino, std::uint64_t size);
-  /// A reply has named this owner, as the mount's user namespace numbers it.
-  void note_owner(Ino ino, std::uint32_t uid);
-  /// Returns true if the last reply is known to have named another owner.
-  bool has_other_owner(Ino ino, std::uint32_t uid) const;
+  /// A reply has named this owner and group, as the mount's user namespace numbers them.
+  void note_owner(Ino ino, Owners::Shown owner);
+  /// Returns those of the last reply, if it is known.
+  std::optional<Owners::Shown> owner_of(Ino ino) const;
   /// The kernel's size is known to be no larger than this.
   void set_size_max(Ino ino, std::uint64_t size);
   /// The kernel's size is at most this, unless an earlier worker gave it a larger one.
@@ -109,10 +110,11 @@ class KernelInodes {
   void put(Ino ino, KnownName place);
 
   struct Inode {
-    std::uint64_t references : 63 = 0;
+    std::uint64_t references : 62 = 0;
     bool is_inherited : 1 = false;
+    bool has_owner : 1 = false;
     std::uint64_t size_max = 0;
-    std::optional<std::uint32_t> owner;
+    Owners::Shown owner;
   };
   struct Dentry {
     Ino ino = 0;

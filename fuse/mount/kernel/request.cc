@@ -105,7 +105,7 @@ void Request::note_entry(const fuse_entry_param& entry) {
   if (!inodes_) return;
   inodes_->looked_up(entry.ino, dir_, entry_, S_ISDIR(entry.attr.st_mode) ? entry.generation : 0,
                      static_cast<std::uint64_t>(entry.attr.st_size));
-  inodes_->note_owner(entry.ino, entry.attr.st_uid);
+  inodes_->note_owner(entry.ino, {entry.attr.st_uid, entry.attr.st_gid});
 }
 
 void Request::data(std::string_view bytes) {

@@ -7,7 +7,6 @@
 
 #include <boost/asio/this_coro.hpp>
 #include <cerrno>
-#include <functional>
 
 #include "fuse/mount/caller/caller_mounts.h"
 #include "fuse/mount/caller/rights.h"
@@ -19,9 +18,6 @@
 #include "proto/wire/posix/inode_flags.h"
 
 namespace chordfs::mount {
-
-/// A user who may write a file may also set these attributes of it; the others only its owner may set.
-static constexpr std::string_view kUserXattrs = "user.";
 
 /// The kernel takes an error for the end of a known name, and detaches whatever is mounted below it. So a directory is
 /// confirmed without attributes, and the call fails when the kernel asks for these.
@@ -124,7 +120,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
     if (may_raise) co_await sizes_.raise(ino, false);
     inodes_.note_size(ino, attr->size());
   }
-  if (attr) inodes_.note_owner(ino, stat_of(*attr).st_uid);
+  if (attr) inodes_.note_owner(ino, owners().shown(*attr));
   request.attributes(attr, attr && !is_removed ? files_.entry_timeout(*attr) : Duration(), shown_as(ino));
 }
 
@@ -134,30 +130,22 @@ awaitable<void> Operations::set_attributes(Request request, Ino ino, SetAttribut
   if (set.size && handle != 0)
     if (auto may = co_await check_truncation(request, ino, handle, *set.size); !may)
       co_return request.fail(may.error());
-  const bool is_disguised_touch = !set.size && (set.atime_now || set.mtime_now) && co_await is_disguised(ino);
-  if ((set.size && handle == 0) || is_disguised_touch)
+  if (set.size && handle == 0)
     if (!co_await check_access(request, ino, W_OK)) co_return;
+  Result<Verdict> verdict = Verdict::apply;
+  if (!set.size) verdict = co_await check_change(request, ino, set);
+  if (!verdict) co_return request.fail(verdict.error());
+  if (*verdict == Verdict::no_access) co_return request.finish(EACCES);
   if (set.size) direct_reads_.truncated(ino);
-  if (set.mode || set.uid || set.gid || set.atime || set.mtime)
-    if (auto may = co_await check_owner(request, ino, set); !may) co_return request.fail(may.error());
   // The later write-back of a mapped page would move the time again. A truncation keeps the kernel from writing back.
   if (set.mtime && !set.size && files_.is_writable(ino)) co_await invalidator_.drop_pages_if_any(ino);
-  auto attr = co_await files_.set_attributes(ino, set, request.number());
-  if (attr) {
-    if (set.size) twins_.zeroed(ino, {*set.size, kFileBytesMax});
-    auto kept = attr->mode();
-    // On a truncation the kernel clears the set-id bits that it knows of, but not those that another mount has just
-    // set.
-    if (set.size && !set.mode && kept != without_set_id(kept) && !is_capable(request.rights(), CAP_FSETID))
-      kept = without_set_id(kept);
-    if (drops_set_gid(set, *attr) && foreign_set_gid(request, *attr)) kept &= ~static_cast<std::uint32_t>(S_ISGID);
-    if (kept != attr->mode()) attr = co_await set_mode(ino, kept);
-  }
+  auto outcome = *verdict == Verdict::skip ? files_.get_attributes(ino) : apply_change(request, ino, set);
+  const auto attr = co_await std::move(outcome);
   if (set.size) co_await invalidator_.wait_for_raise(ino);
   // The kernel never ignores this reply.
   if (attr && set.size) inodes_.set_size_max(ino, attr->size());
   if (attr && !set.size) inodes_.note_size(ino, attr->size());
-  if (attr) inodes_.note_owner(ino, stat_of(*attr).st_uid);
+  if (attr) inodes_.note_owner(ino, owners().shown(*attr));
   if (attr) written_modes_.changed_here(*attr);
   request.attributes(attr);
 }
@@ -291,38 +279,24 @@ awaitable<void> Operations::create(Request request, Ino dir, std::string name, N
     // Yet another mount has removed it.
     if (removed_meanwhile(opened.code())) continue;
     if (!opened) co_return request.fail(opened.error());
-    // At ESTALE the kernel walks the path again, but only once.
-    if (!*opened) co_return request.finish(ESTALE);
+    if (!*opened) co_return request.finish(opened->error());
     co_return co_await reply_created(std::move(request), **std::move(opened), info, maps_direct_files);
   }
 }
 
 /// The kernel takes the file for new, so it neither checks the permissions nor truncates it.
-awaitable<Result<std::optional<Opened>>> Operations::open_existing(const Request& request, Ino dir, std::string name,
-                                                                   int flags) {
+awaitable<Result<std::expected<Opened, int>>> Operations::open_existing(const Request& request, Ino dir,
+                                                                        std::string name, int flags) {
   CO_TRY(const auto attr, co_await files_.lookup(dir, std::move(name)));
-  CO_TRY(const auto parent, co_await files_.get_attributes(dir));
-  const auto uid = request.caller().uid;
-  // The sysctl protected_regular may forbid this.
-  const bool is_protected = (parent.mode() & S_ISVTX) && attr.uid() != uid && attr.uid() != parent.uid();
-  if (attr.type() != wire::FILE_REGULAR || !owners().know(attr) || is_protected ||
-      attr.mode() != without_set_id(attr.mode()))
-    co_return std::optional<Opened>();
-  CO_TRY(const auto acl, co_await acl_of(attr));
-  const auto wanted = permissions_for(flags);
-  const auto permits = [&](const auto& in_group) {
-    return acl.permits(wanted, {attr.uid(), attr.gid()}, uid, in_group);
-  };
-  // A group may have fewer rights than the others.
-  const bool is_certain =
-      uid == attr.uid() || request.knows_groups() || (!attr.acl() && permits([](std::uint32_t) { return true; }));
-  if (!(is_certain && permits(std::bind_front(&Request::in_group, &request))) &&
-      !overrides_permissions(request.rights()))
-    co_return std::optional<Opened>();
+  CO_TRY(const auto refusal, co_await check_existing(request, dir, attr, permissions_for(flags), flags));
+  if (refusal != 0) co_return std::expected<Opened, int>(std::unexpect, refusal);
   const bool has_other_writer = files_.is_writable(attr.ino());
   CO_TRY(auto opened, co_await open_file(attr.ino(), flags, request.number()));
   if (flags & O_TRUNC) {
     direct_reads_.truncated(attr.ino());
+    const auto taken = co_await take_privileges(request, attr.ino());
+    if (!taken) co_await files_.release(opened.handle);
+    CO_TRY_VOID(taken);
     auto emptied = co_await files_.set_attributes(attr.ino(), {.size = 0, .mtime_now = true, .goes_on = true});
     co_await invalidator_.wait_for_raise(attr.ino());
     if (!emptied) co_await files_.release(opened.handle);
@@ -330,7 +304,7 @@ awaitable<Result<std::optional<Opened>>> Operations::open_existing(const Request
     opened.unchanged = false;
   }
   if (has_other_writer) co_await sizes_.lower_for_entry(opened.attr, request.process());
-  co_return std::optional(std::move(opened));
+  co_return std::expected<Opened, int>(std::move(opened));
 }
 
 awaitable<void> Operations::create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info,
@@ -564,12 +538,14 @@ awaitable<void> Operations::list_xattrs(Request request, Ino ino, std::size_t ro
 }
 
 awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name, std::string value, SetXattr how) {
-  if (name.starts_with(kUserXattrs)) {
-    if (!co_await check_access(request, ino, W_OK)) co_return;
-  } else if (auto may = co_await check_owner(request, ino); !may) {
-    co_return request.fail(may.error());
-  }
+  if (!co_await check_xattr_change(request, ino, name)) co_return;
   const bool access = name == kAccessAcl;
+  auto gain = Gain::none;
+  if (access && !is_root(request)) {
+    const auto before = co_await files_.get_attributes(ino);
+    if (!before) co_return request.fail(before.error());
+    if (!(before->mode() & S_IXGRP)) gain = Gain::unchecked;
+  }
   if (is_acl(name) && !owners().same()) {
     // setfacl would drop the entries that it has not seen. Local filesystems refuse that too, but not `setfacl -b`.
     const auto present = co_await files_.get_xattr(ino, name);
@@ -580,18 +556,16 @@ awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name
   }
   if (name == kCapability) value = owners().capability_outside(std::move(value));
   auto done = co_await files_.set_xattr(ino, std::move(name), std::move(value), how, request.number());
-  if (done && access) done = co_await clear_foreign_set_gid(request, ino);
+  if (done && access) done = co_await clear_foreign_set_gid(request, ino, gain);
   // The reply has no attributes. Overlayfs copies the kernel's mode after it, and checks that copy from then on.
   if (done && access && serves_overlay_) co_await sizes_.refresh(ino, request.process());
   request.finish(done);
 }
 
 awaitable<void> Operations::remove_xattr(Request request, Ino ino, std::string name) {
-  if (name.starts_with(kUserXattrs)) {
-    if (!co_await check_access(request, ino, W_OK)) co_return;
-  } else if (auto may = co_await check_owner(request, ino); !may) {
-    co_return request.fail(may.error());
-  }
+  // The kernel removes capabilities for anybody who writes the file, or calls chown(2) to change nothing.
+  if (name != kCapability)
+    if (!co_await check_xattr_change(request, ino, name)) co_return;
   request.finish(co_await files_.remove_xattr(ino, std::move(name), request.number()));
 }
 
@@ -616,6 +590,8 @@ awaitable<void> Operations::set_flags(Request request, Ino ino, FlagsFormat form
     attr->set_uid(*uid);
     attr->set_gid(*gid);
     if (!may_change_flags(request.rights(), *attr, attr->flags() ^ *flags)) co_return request.finish(EPERM);
+  } else if (auto may = co_await check_owner(request, ino); !may) {
+    co_return request.fail(may.error());
   }
   set.flags = *flags;
   auto done = co_await files_.set_attributes(ino, set, request.number());

@@ -2,19 +2,22 @@
 // Operations: every call of the kernel as a coroutine over FileSystem. Each takes its Request and answers it.
 // Owner: Session. Thread: the Runtime's. Arguments are by value: they outlive the callback that they came from.
 //
-// The kernel checks permissions (default_permissions). The mount does so only where the kernel's attributes may be
-// wrong, because the kernel also sends changes of its own in the name of the user who writes (clearing set-id bits).
+// The kernel checks permissions (default_permissions). The mount repeats a check only where the kernel's attributes may
+// be wrong, or where the kernel has made none.
 
 #include <cstdint>
+#include <expected>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "fuse/fs/filesystem.h"
 #include "fuse/mount/kernel/directory.h"
 #include "fuse/mount/kernel/flags.h"
 #include "fuse/mount/kernel/moved_names.h"
+#include "fuse/mount/kernel/owners.h"
 #include "fuse/mount/kernel/request.h"
 #include "fuse/mount/kernel/subtree.h"
 #include "fuse/mount/kernel/written_modes.h"
@@ -35,6 +38,8 @@ namespace chordfs::mount {
 inline constexpr unsigned kBackgroundMax = 64;
 inline constexpr std::size_t kLookedUpInMax = 64;
 inline const std::string kCapability = "security.capability";
+/// Access to these extended attributes follows the file's permissions.
+inline constexpr std::string_view kUserXattrs = "user.";
 
 /// What rename(2) leaves in the old place.
 enum class Leaves { nothing, whiteout };
@@ -128,9 +133,21 @@ class Operations {
   void reply_written(Request& request, std::size_t size);
   /// Replies to a call that may have had the file's pages dropped in the background.
   awaitable<void> finish(Request request, Ino ino, Result<void> done);
+  /// Returns true if the kernel may have checked other owners or another mode. For a call on a descriptor it uses the
+  /// cached owner, however old that is.
+  bool may_have_checked_old(const Request& request, const wire::Attr& attr) const;
+  bool is_root(const Request& request) { return owners().same() && recent_uid(request) == 0; }
   /// Guards what only an owner may do, where the kernel knows a former owner, or a false one (owners.h).
-  awaitable<Result<void>> check_owner(const Request& request, Ino ino, SetAttributes set = {});
-  static Result<void> check_owner(const wire::Attr& attr);
+  awaitable<Result<void>> check_owner(const Request& request, Ino ino);
+  /// Guards the change of an extended attribute, and fails the request if it returns false.
+  awaitable<bool> check_xattr_change(Request& request, Ino ino, std::string name);
+  enum class Verdict : std::uint8_t { apply, skip, no_access };
+  /// Does what setattr_prepare() of Linux does, with the current attributes. It is not for truncations.
+  awaitable<Result<Verdict>> check_change(const Request& request, Ino ino, SetAttributes set);
+  /// Returns true if the kernel may have sent this by itself, to take privileges from a file before a write.
+  bool may_precede_write(const Request& request, const wire::Attr& attr, const SetAttributes& set) const;
+  /// Makes a permitted change, and clears the set-id bits that it costs.
+  awaitable<Result<wire::Attr>> apply_change(const Request& request, Ino ino, SetAttributes set);
   /// Applies the rule of sticky directories, where the kernel has checked another inode or false owners.
   awaitable<Result<void>> check_sticky(const Request& request, fs::EntryPlace place, Ino ino);
   MayRemove sticky_rule(const Request& request) {
@@ -150,14 +167,20 @@ class Operations {
   /// Before contents change in a way of which the kernel, or one before 6.1, leaves this to us: what the file lets its
   /// program do (security.capability) goes, whoever changes it, and set-id bits as above.
   awaitable<Result<void>> take_privileges(const Request& request, Ino ino);
+  enum class Gain : std::uint8_t { none, unchecked };
   /// A set-group-ID bit that this caller may not leave on: it lacks CAP_FSETID, and is not of that group.
-  static bool foreign_set_gid(const Request& request, const wire::Attr& attr);
+  /// Where the caller's IDs are hidden, the bit stays, unless a program gains a group that the kernel has not checked.
+  static bool foreign_set_gid(const Request& request, const wire::Attr& attr, Gain gain = Gain::none);
   awaitable<Result<wire::Attr>> set_mode(Ino ino, std::uint32_t mode);
   /// Call this after an access ACL was set. The mode that it gives, like chmod(2), takes set-group-ID from who is not
   /// of that group. The kernel would say so in the request, but libfuse 3.14 does not hear it.
-  awaitable<Result<void>> clear_foreign_set_gid(const Request& request, Ino ino);
-  /// Opens the file that another mount has created since the kernel looked. Returns nothing if only the kernel can.
-  awaitable<Result<std::optional<Opened>>> open_existing(const Request& request, Ino dir, std::string name, int flags);
+  awaitable<Result<void>> clear_foreign_set_gid(const Request& request, Ino ino, Gain gain);
+  /// Opens the file that another mount has created since the kernel looked, or returns the errno of a refusal.
+  awaitable<Result<std::expected<Opened, int>>> open_existing(const Request& request, Ino dir, std::string name,
+                                                              int flags);
+  /// Returns 0 if the caller may open that file, or else an errno. It is ESTALE if only the kernel can decide.
+  awaitable<Result<int>> check_existing(const Request& request, Ino dir, wire::Attr attr, std::uint32_t wanted,
+                                        int flags);
   awaitable<Result<Opened>> open_file(Ino ino, int flags, CallNumber call);
   awaitable<void> reply_created(Request request, Opened opened, fuse_file_info info, bool maps_direct_files);
   awaitable<void> release_handle(Ino ino, Handle handle);

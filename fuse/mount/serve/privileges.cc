@@ -1,7 +1,12 @@
 // This part of Operations finds out who calls, and makes the checks that the kernel leaves to the mount.
+#include <fcntl.h>
 #include <linux/capability.h>
 
+#include <cerrno>
+#include <functional>
+
 #include "fuse/mount/caller/caller_mounts.h"
+#include "fuse/mount/caller/system_call.h"
 #include "fuse/mount/kernel/attributes.h"
 #include "fuse/mount/kernel/owners.h"
 #include "fuse/mount/serve/operations.h"
@@ -49,26 +54,95 @@ Operations::Process Operations::calling_process(const Request& request) {
   return *processes_.find(thread);
 }
 
-Result<void> Operations::check_owner(const wire::Attr& attr) {
-  if (owners().know(attr)) return {};
-  return Error{Errc::not_permitted, "the file's owner does not exist in this user namespace"};
+bool Operations::may_have_checked_old(const Request& request, const wire::Attr& attr) const {
+  const auto owner = owners().shown(attr);
+  if (inodes_.owner_of(attr.ino()).value_or(owner).uid != owner.uid) return true;
+  return written_modes_.may_be_outdated(attr) && !has_hidden_ids(request, request.rights());
 }
 
-awaitable<Result<void>> Operations::check_owner(const Request& request, Ino ino, SetAttributes set) {
-  const auto caller = recent_uid(request);
-  if (owners().same() && caller == 0) co_return Result<void>();
-  CO_TRY(auto attr, co_await files_.get_attributes(ino));
-  CO_TRY_VOID(check_owner(attr));
-  // With such a change the kernel takes the privileges from a file that anybody writes.
-  const bool only_clears_set_id = set.mode && !set.uid && !set.gid && !set.atime && !set.mtime &&
-                                  ((*set.mode ^ attr.mode()) & ALLPERMS & ~(attr.mode() & (S_ISUID | S_ISGID))) == 0;
-  if (only_clears_set_id) co_return Result<void>();
-  // For a call on a descriptor the kernel checks its cached owner, however old that is.
-  const auto owner = stat_of(attr).st_uid;
-  const bool is_checked = !inodes_.has_other_owner(ino, owner) &&
-                          (!written_modes_.may_be_outdated(attr) || has_hidden_ids(request, request.rights()));
-  if (is_checked || caller == owner || is_capable(request.rights(), CAP_FOWNER, &attr)) co_return Result<void>();
-  co_return Error{Errc::not_permitted, "another mount has given the file to another owner"};
+/// As inode_owner_or_capable() of Linux.
+static bool is_owner_or_capable(const Rights& rights, const wire::Attr& attr, int capability = CAP_FOWNER) {
+  return rights.uid == owners().shown(attr).uid || is_capable(rights, capability, &attr);
+}
+
+static Error not_the_owner(const wire::Attr& attr) {
+  if (!owners().know(attr)) return {Errc::not_permitted, "the file's owner does not exist in this user namespace"};
+  return {Errc::not_permitted, "the file belongs to another user"};
+}
+
+awaitable<Result<void>> Operations::check_owner(const Request& request, Ino ino) {
+  if (is_root(request)) co_return Result<void>();
+  CO_TRY(const auto attr, co_await files_.get_attributes(ino));
+  if (!owners().know(attr) || (may_have_checked_old(request, attr) && !is_owner_or_capable(request.rights(), attr)))
+    co_return not_the_owner(attr);
+  co_return Result<void>();
+}
+
+awaitable<bool> Operations::check_xattr_change(Request& request, Ino ino, std::string name) {
+  if (name.starts_with(kUserXattrs)) co_return co_await check_access(request, ino, W_OK);
+  Result<void> may;
+  if (is_acl(name)) {
+    may = co_await check_owner(request, ino);
+  } else if (!owners().same()) {
+    // The others need a capability instead, but none covers an inode with an unknown owner.
+    const auto attr = co_await files_.get_attributes(ino);
+    if (!attr || !owners().know(*attr)) may = attr ? not_the_owner(*attr) : attr.error();
+  }
+  if (!may) request.fail(may.error());
+  co_return may.has_value();
+}
+
+static bool sets_times(const SetAttributes& set) {
+  return set.atime || set.mtime || set.atime_now || set.mtime_now;
+}
+
+bool Operations::may_precede_write(const Request& request, const wire::Attr& attr, const SetAttributes& set) const {
+  if (set.uid || set.gid || sets_times(set) || !files_.is_writable(attr.ino())) return false;
+  if (const auto call = system_call_of(request.process())) return !call->is_chmod_or_chown();
+  return !set.mode || *set.mode == without_set_id(attr.mode());
+}
+
+awaitable<Result<Operations::Verdict>> Operations::check_change(const Request& request, Ino ino, SetAttributes set) {
+  if (is_root(request)) co_return Verdict::apply;
+  CO_TRY(const auto attr, co_await files_.get_attributes(ino));
+  const bool keeps_mode_and_times = !set.mode && !sets_times(set);
+  // An empty request may clear the set-group-ID bit, and the kernel has not checked the owner for that.
+  const bool is_empty = keeps_mode_and_times && !set.uid && !set.gid;
+  const bool needs_check = is_empty ? drops_set_gid(set, attr) && foreign_set_gid(request, attr)
+                                    : !owners().know(attr) || may_have_checked_old(request, attr);
+  const int capability = keeps_mode_and_times && !is_empty ? CAP_CHOWN : CAP_FOWNER;
+  if (!needs_check || (owners().know(attr) && is_owner_or_capable(request.rights(), attr, capability)))
+    co_return Verdict::apply;
+  // The write itself clears the set-id bits, so no mode has to be taken from somebody who does not own the file.
+  if (may_precede_write(request, attr, set)) co_return Verdict::skip;
+  const bool is_touch = set.atime_now && set.mtime_now && !set.mode && !set.uid && !set.gid;
+  if (!is_touch) co_return not_the_owner(attr);
+  CO_TRY(const auto may_write, co_await is_permitted(request, ino, W_OK));
+  co_return may_write ? Verdict::apply : Verdict::no_access;
+}
+
+awaitable<Result<wire::Attr>> Operations::apply_change(const Request& request, Ino ino, SetAttributes set) {
+  std::optional<wire::Attr> before;
+  if ((set.size && set.mode) || (set.gid && !is_root(request))) {
+    CO_TRY(before, co_await files_.get_attributes(ino));
+    // The kernel has derived this mode from its cached one.
+    if (set.size && set.mode) set.mode = without_set_id(before->mode());
+  }
+  const auto known = inodes_.owner_of(ino);
+  CO_TRY(auto attr, co_await files_.set_attributes(ino, set, request.number()));
+  if (set.size) twins_.zeroed(ino, {*set.size, kFileBytesMax});
+  auto kept = attr.mode();
+  // On a truncation the kernel clears the set-id bits that it knows of, but not those that another mount has just set.
+  if (set.size && !set.mode && kept != without_set_id(kept) && !is_capable(request.rights(), CAP_FSETID))
+    kept = without_set_id(kept);
+  const bool has_checked_old_group = set.mode && !set.gid && known && known->gid != owners().shown(attr).gid;
+  // For chown(2) the former group counts.
+  if ((has_checked_old_group || drops_set_gid(set, attr)) &&
+      foreign_set_gid(request, set.gid && before ? *before : attr,
+                      has_checked_old_group ? Gain::unchecked : Gain::none))
+    kept &= ~static_cast<std::uint32_t>(S_ISGID);
+  if (kept == attr.mode()) co_return attr;
+  co_return co_await set_mode(ino, kept);
 }
 
 awaitable<Result<Acl>> Operations::acl_of(wire::Attr attr) {
@@ -80,10 +154,9 @@ awaitable<Result<Acl>> Operations::acl_of(wire::Attr attr) {
 awaitable<Result<bool>> Operations::is_permitted(const Request& request, Ino ino, std::uint32_t wanted) {
   CO_TRY(const auto attr, co_await files_.get_attributes(ino));
   if (!owners().is_disguised(attr)) {
-    if (!written_modes_.may_be_outdated(attr)) co_return true;
+    if (!may_have_checked_old(request, attr)) co_return true;
     const auto rights = request.rights();
-    if (!request.knows_groups() || has_hidden_ids(request, rights) || is_capable(rights, CAP_DAC_OVERRIDE, &attr) ||
-        (wanted == R_OK && is_capable(rights, CAP_DAC_READ_SEARCH, &attr)))
+    if (!request.knows_groups() || has_hidden_ids(request, rights) || overrides_permissions(rights, attr, wanted))
       co_return true;
   }
   CO_TRY(const auto acl, co_await acl_of(attr));
@@ -98,6 +171,40 @@ awaitable<bool> Operations::check_access(Request& request, Ino ino, std::uint32_
   if (!permitted) request.fail(permitted.error());
   if (permitted && !*permitted) request.finish(EACCES);
   co_return permitted.value_or(false);
+}
+
+/// As may_create_in_sticky() of Linux. Returns ESTALE if the sysctl cannot be read.
+static int check_protected_regular(const wire::Attr& dir, const wire::Attr& file, std::uint32_t uid) {
+  if (!(dir.mode() & S_ISVTX) || !(dir.mode() & (S_IWGRP | S_IWOTH)) || file.uid() == uid || file.uid() == dir.uid())
+    return 0;
+  const auto level = text_of("/proc/sys/fs/protected_regular");
+  if (level.empty()) return ESTALE;
+  return level.front() >= (dir.mode() & S_IWOTH ? '1' : '2') ? EACCES : 0;
+}
+
+/// At ESTALE the kernel walks the path again, but only once, and may lose the race again.
+awaitable<Result<int>> Operations::check_existing(const Request& request, Ino dir, wire::Attr attr,
+                                                  std::uint32_t wanted, int flags) {
+  if (attr.type() != wire::FILE_REGULAR) co_return attr.type() == wire::FILE_DIRECTORY ? EISDIR : ESTALE;
+  const auto uid = request.caller().uid;
+  // The kernel applies that rule itself after the reply, which is too late for a truncation.
+  if (flags & O_TRUNC) {
+    CO_TRY(const auto parent, co_await files_.get_attributes(dir));
+    if (const int refusal = check_protected_regular(parent, attr, uid); refusal != 0) co_return refusal;
+  }
+  if ((wanted & W_OK) && !owners().know(attr) && !owners().is_disguised(attr)) co_return EACCES;
+  CO_TRY(const auto acl, co_await acl_of(attr));
+  const auto permits = [&](const auto& in_group) {
+    return acl.permits(wanted, {attr.uid(), attr.gid()}, uid, in_group);
+  };
+  // A group may have fewer rights than the others.
+  const bool is_certain =
+      uid == attr.uid() || request.knows_groups() || (!attr.acl() && permits([](std::uint32_t) { return true; }));
+  if (is_certain && permits(std::bind_front(&Request::in_group, &request))) co_return 0;
+  const auto rights = request.rights();
+  if (!rights.is_known) co_return ESTALE;
+  if (owners().know(attr) && overrides_permissions(rights, attr, wanted)) co_return 0;
+  co_return is_certain ? EACCES : ESTALE;
 }
 
 awaitable<bool> Operations::is_disguised(Ino ino) {
@@ -130,12 +237,12 @@ awaitable<Result<void>> Operations::check_sticky(const Request& request, fs::Ent
   co_return Error{Errc::not_permitted, "the directory is sticky, and the file belongs to another user"};
 }
 
-bool Operations::foreign_set_gid(const Request& request, const wire::Attr& attr) {
+bool Operations::foreign_set_gid(const Request& request, const wire::Attr& attr, Gain gain) {
   if (!(attr.mode() & S_ISGID) || request.in_group(attr.gid())) return false;
   const auto rights = request.rights();
-  // ID-mapped mounts are made for other user namespaces, as a rule. Where IDs are hidden, the kernel decides alone.
-  if ((!rights.is_known || !rights.shares_user_namespace) && has_hidden_ids(request, rights)) return false;
-  return !is_capable(rights, CAP_FSETID, &attr);
+  if (is_capable(rights, CAP_FSETID, &attr)) return false;
+  const bool is_program = attr.type() == wire::FILE_REGULAR && (attr.mode() & S_IXGRP);
+  return (gain == Gain::unchecked && is_program) || !has_hidden_ids(request, rights);
 }
 
 awaitable<Result<wire::Attr>> Operations::set_mode(Ino ino, std::uint32_t mode) {
@@ -169,10 +276,10 @@ awaitable<Result<void>> Operations::clear_set_id(const Request& request, Ino ino
   co_return Result<void>();
 }
 
-awaitable<Result<void>> Operations::clear_foreign_set_gid(const Request& request, Ino ino) {
+awaitable<Result<void>> Operations::clear_foreign_set_gid(const Request& request, Ino ino, Gain gain) {
   CO_TRY(auto attr, co_await files_.get_attributes(ino));
   written_modes_.changed_here(attr);
-  if (!foreign_set_gid(request, attr)) co_return Result<void>();
+  if (!foreign_set_gid(request, attr, gain)) co_return Result<void>();
   CO_TRY_VOID(co_await set_mode(ino, attr.mode() & ~static_cast<std::uint32_t>(S_ISGID)));
   co_return Result<void>();
 }

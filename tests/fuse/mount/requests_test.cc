@@ -61,10 +61,10 @@ TEST_F(WorkerTest, ACreateThatLostARaceOpensOnlyWhatTheKernelSurelyWould) {
                                           {"unreadable", {.mode = 0622}, O_RDONLY, ESTALE},
                                           {"unwritable", {.mode = 0644}, O_RDWR, ESTALE},
                                           {"not to be truncated", {.mode = 0644}, O_RDONLY | O_TRUNC, ESTALE},
-                                          {"set-uid", {.mode = 04777}, O_RDWR | O_TRUNC, ESTALE},
-                                          {"set-gid", {.mode = 02777}, O_RDWR | O_TRUNC, ESTALE},
+                                          {"set-uid", {.mode = 04777}, O_RDWR | O_TRUNC, 0},
+                                          {"set-gid", {.mode = 02777}, O_RDWR | O_TRUNC, 0},
                                           {"append-only", {.uid = 7, .flags = kFlagAppend}, O_WRONLY, EPERM},
-                                          {"protected", {.mode = 0666, .uid = 9}, O_RDWR, ESTALE, sticky},
+                                          {"foreign in sticky", {.mode = 0666, .uid = 9}, O_RDWR, 0, sticky},
                                           {"own in sticky", {.uid = 7}, O_RDWR, 0, sticky},
                                           {"of the directory's owner", {.mode = 0666}, O_RDWR, 0, sticky}}) {
     SCOPED_TRACE(row.name);
@@ -75,9 +75,11 @@ TEST_F(WorkerTest, ACreateThatLostARaceOpensOnlyWhatTheKernelSurelyWould) {
     const std::string left = row.error == 0 && (row.flags & O_TRUNC) ? "" : "old";
     EXPECT_EQ(a.load(ino), left);
     if (row.error == 0) EXPECT_EQ(reply.as<fuse_entry_out>().attr.size, left.size());
+    EXPECT_EQ(b.attr(ino).mode() & (S_ISUID | S_ISGID), 0U);
   }
   b.make(root, "link", wire::FILE_SYMLINK, 0777);
-  for (const auto* name : {"sticky", "link"}) EXPECT_EQ(call(FUSE_CREATE, root, fuse_create_in{}, name).error, ESTALE);
+  EXPECT_EQ(call(FUSE_CREATE, root, fuse_create_in{}, "link").error, ESTALE);
+  EXPECT_EQ(call(FUSE_CREATE, root, fuse_create_in{}, "sticky").error, EISDIR);
 }
 
 TEST_F(WorkerTest, ACreateSucceedsWheneverTheWinnerRemovesItsFile) {

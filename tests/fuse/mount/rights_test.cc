@@ -63,12 +63,18 @@ TEST(Rights, ThisProcessIsSomebodyAndNobodyIsNot) {
   EXPECT_EQ(rights_of(0, 0).capabilities, 0U);
 }
 
-TEST(Rights, OnlyTheCapabilityInTheFirstNamespaceOverridesPermissions) {
-  auto rights = user(7, 1ULL << CAP_DAC_OVERRIDE);
-  EXPECT_TRUE(overrides_permissions(rights));
-  rights.first_namespace = false;
-  EXPECT_FALSE(overrides_permissions(rights));
-  EXPECT_FALSE(overrides_permissions(user(0, kOverOwners)));
+TEST(Rights, OnlyACapabilityThatCoversTheFileOverridesPermissions) {
+  wire::Attr file;
+  file.set_uid(5);
+  Rights rights{.uid = 7, .capabilities = 1ULL << CAP_DAC_OVERRIDE, .uid_map = {}, .gid_map = {}, .is_known = true};
+  EXPECT_FALSE(overrides_permissions(rights, file, W_OK));
+  rights.shares_user_namespace = true;
+  EXPECT_TRUE(overrides_permissions(rights, file, W_OK));
+  rights.capabilities = 1ULL << CAP_DAC_READ_SEARCH;
+  EXPECT_TRUE(overrides_permissions(rights, file, R_OK));
+  EXPECT_FALSE(overrides_permissions(rights, file, R_OK | W_OK));
+  rights.capabilities = kOverOwners;
+  EXPECT_FALSE(overrides_permissions(rights, file, R_OK));
 }
 
 Rights process(std::uint32_t uid, std::uint64_t capabilities, int pid_namespaces) {

@@ -214,9 +214,63 @@ def a_sticky_directory_protects_a_file_that_another_mount_has_just_made():
             os.unlink(path)
 
 
+def results_of(work, *arguments_of_each):
+    """Runs the work at the same time in a process for each tuple of arguments."""
+    with multiprocessing.Pool(len(arguments_of_each)) as pool:
+        return pool.starmap(work, arguments_of_each, chunksize=1)
+
+
+def create_and_remove(path, uid, flags, mode):
+    os.umask(0)
+    errors = set()
+    with as_user(uid):
+        for _ in range(60):
+            errors.add(error_of(lambda: os.close(os.open(path, os.O_CREAT | os.O_RDWR | flags, mode))))
+            error_of(os.unlink, path)
+    return errors
+
+
+def users_that_race_to_create_a_file_get_no_estale():
+    if os.geteuid() != 0:
+        return
+    is_protected = pathlib.Path("/proc/sys/fs/protected_regular").read_text() != "0\n"
+    for name, directory_mode, flags, mode, may_refuse in (("shared", 0o1777, 0, 0o666, is_protected),
+                                                          ("emptied", 0o1777, os.O_TRUNC, 0o4666, is_protected),
+                                                          ("private", 0o777, 0, 0o644, True)):
+        os.mkdir(f"{ONE}/{name}")
+        os.chmod(f"{ONE}/{name}", directory_mode)
+        users = ((f"{mount}/{name}/lock", uid, flags, mode) for uid, mount in enumerate(2 * [ONE, OTHER], 1001))
+        errors = set.union(*results_of(create_and_remove, *users))
+        assert errors <= {0, errno.EACCES if may_refuse else 0}, (name, errors)
+
+
+def exchange(source, target, times):
+    at_cwd, rename_exchange = -100, 2
+    libc = ctypes.CDLL(None, use_errno=True)
+    for turn in range(times):
+        assert libc.renameat2(at_cwd, source.encode(), at_cwd, target.encode(), rename_exchange) == 0, (turn, ctypes.get_errno())
+
+
+def make_with_link(path):
+    os.mknod(path)
+    os.link(path, f"{path}.link")
+
+
+def exchanges_of_two_mounts_all_happen():
+    for make, *names in ((os.mknod, "blue", "green"), (os.mkdir, "live", "next"), (os.mknod, "live/one", "next/other"),
+                         (make_with_link, "left", "right")):
+        for name in names:
+            make(f"{ONE}/{name}")
+        before = [os.stat(f"{ONE}/{name}").st_ino for name in names]
+        results_of(exchange, *((*(f"{mount}/{name}" for name in names), 50) for mount in (ONE, OTHER)))
+        assert [os.stat(f"{ONE}/{name}").st_ino for name in names] == before, names
+    exchange(f"{ONE}/left", f"{ONE}/left.link", 1)
+
+
 for check in (commits_in_wal_mode_stay, each_job_is_claimed_once, moved_directories_are_found,
               handles_of_removed_inodes_are_stale, an_nfs_server_finds_a_removed_directory_stale,
               a_file_that_is_written_follows_another_mounts_chmod, the_end_of_a_file_that_is_written_follows_a_truncation,
-              a_sticky_directory_protects_a_file_that_another_mount_has_just_made):
+              a_sticky_directory_protects_a_file_that_another_mount_has_just_made,
+              users_that_race_to_create_a_file_get_no_estale, exchanges_of_two_mounts_all_happen):
     check()
     print(check.__name__.replace("_", " "), flush=True)

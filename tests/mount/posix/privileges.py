@@ -4,9 +4,12 @@ change its flags. Natively the kernel decides; through two mounts of one ring th
 """
 
 import fcntl
+import itertools
 import os
 import struct
 import sys
+
+from errors import error_of
 
 native, one, two = sys.argv[1:4]
 CAPABILITY = struct.pack("<IIIII", 0x02000001, 1 << 10, 0, 0, 0)  # cap_net_bind_service, effective
@@ -141,5 +144,78 @@ for command in (SET_FLAGS, SET_FLAGS_32):
             wrong.append(f"flags {wanted:x} by their owner with {command:x}: {said}, and they are {flags_of(path):x}")
     os.chown(path, 0, 0)
 
-print("\n".join(wrong[:20]) or f"      {len(CHANGES)} changes by two users through two mounts: as natively")
+
+def add_nodump(fd):
+    fcntl.ioctl(fd, SET_FLAGS, struct.pack("<Q", struct.unpack("<Q", fcntl.ioctl(fd, GET_FLAGS, bytes(8)))[0] | NODUMP))
+
+
+# Calls on a descriptor of the owner's file or directory, after another mount has changed it.
+OWNER, STRANGER, GROUP = 1001, 1002, 2000
+ACL = struct.pack("<I" + 5 * "HHi", 2, 1, 7, -1, 2, 5, 5, 4, 5, -1, 16, 7, -1, 32, 5, -1)  # u::rwx,u:5:rx,g::rx,m::rwx,o::rx
+MEANWHILE = {
+    "given away": (STRANGER, STRANGER, 0o755, False),
+    "root's set-id program": (0, 0, 0o6755, False),
+    "set-id and capable": (OWNER, OWNER, 0o6777, True),
+    "only capable": (OWNER, OWNER, 0o777, True),
+    "set-gid of a foreign group": (OWNER, GROUP, 0o2666, False),
+}
+OWNERS_CALLS = {
+    "fchmod 755": lambda fd: os.fchmod(fd, 0o755),
+    "fchmod 2775": lambda fd: os.fchmod(fd, 0o2775),
+    "futimens": lambda fd: os.utime(fd, (1, 1)),
+    "touch": os.utime,
+    "fchown of nothing": lambda fd: os.fchown(fd, -1, -1),
+    "fchown": lambda fd: os.fchown(fd, -1, os.getgid()),
+    "setfacl": lambda fd: os.setxattr(fd, "system.posix_acl_access", ACL),
+    "chattr": add_nodump,
+}
+WRITERS_CALLS = {
+    "write": lambda fd: os.write(fd, b"x"),
+    "ftruncate": lambda fd: os.ftruncate(fd, 1),
+    "fallocate": lambda fd: os.posix_fallocate(fd, 0, 10),
+    "fchmod 755 as a writer": OWNERS_CALLS["fchmod 755"],
+    "fchown of nothing as a writer": OWNERS_CALLS["fchown of nothing"],
+}
+CASES = [*(("file", os.O_RDONLY, *call) for call in OWNERS_CALLS.items()),
+         *(("file", os.O_RDWR, *call) for call in WRITERS_CALLS.items()),
+         *(("directory", os.O_RDONLY, call, OWNERS_CALLS[call]) for call in ("fchmod 755", "fchmod 2775", "touch", "fchown"))]
+
+
+def on_descriptors(meanwhile, caller, changes, calls):
+    uid, gid, mode, is_capable = MEANWHILE[meanwhile]
+    os.mkdir(f"{calls}/{meanwhile} {caller}")
+    names = [f"{meanwhile} {caller}/{kind}, {call}" for kind, _, call, _ in CASES]
+    descriptors = []
+    for name, (kind, flags, _, _) in zip(names, CASES):
+        (os.mkdir if kind == "directory" else os.mknod)(f"{calls}/{name}", 0o644)
+        os.chown(f"{calls}/{name}", OWNER, OWNER)
+        descriptors.append(os.open(f"{calls}/{name}", flags))
+    for name in names:
+        os.chown(f"{changes}/{name}", uid, gid)
+        os.chmod(f"{changes}/{name}", mode)
+        if is_capable and "/file" in name:
+            os.setxattr(f"{changes}/{name}", "security.capability", CAPABILITY)
+    if caller == uid != OWNER:
+        # Without this the kernel refuses the new owner before it asks the mount.
+        for fd in descriptors:
+            os.fstat(fd)
+    os.setgid(caller)
+    os.seteuid(caller)
+    errors = [error_of(case[3], fd) for case, fd in zip(CASES, descriptors)]
+    os.seteuid(0)
+    os.setgid(0)
+    seen = {}
+    for name, error, fd in zip(names, errors, descriptors):
+        os.close(fd)
+        found = os.stat(f"{changes}/{name}")
+        seen[name] = os.strerror(error), oct(found.st_mode), found.st_uid, found.st_gid, sorted(os.listxattr(f"{changes}/{name}"))
+    return seen
+
+
+os.setgroups([])
+for row in itertools.product(MEANWHILE, (OWNER, STRANGER)):
+    should, seen = on_descriptors(*row, native, native), on_descriptors(*row, one, two)
+    wrong += [f"{name}: {seen[name]}, natively {should[name]}" for name in should if seen[name] != should[name]]
+
+print("\n".join(wrong[:40]) or f"      {len(CHANGES)} changes by two users through two mounts: as natively")
 sys.exit(bool(wrong))

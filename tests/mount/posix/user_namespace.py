@@ -43,7 +43,7 @@ def id_mapped(namespace, directory):
     with open(namespace) as mapping:
         attributes = struct.pack("QQQQ", MOUNT_ATTR_IDMAP, 0, 0, mapping.fileno())
         system_call(SYS_MOUNT_SETATTR, tree, b"", AT_EMPTY_PATH, attributes, len(attributes))
-    (point := pathlib.Path("mapped")).mkdir()
+    (point := pathlib.Path(f"mapped-{directory.name}")).mkdir()
     system_call(SYS_MOVE_MOUNT, tree, b"", AT_FDCWD, bytes(point), MOVE_MOUNT_F_EMPTY_PATH)
     return point
 
@@ -77,6 +77,26 @@ def idmap_works(namespace, top):
     for name, redirection in writes.items():
         run_inside(namespace, mapped, f"echo changed {redirection}{name}", user=USER, group=GROUP)
         assert not (volume / name).stat().st_mode & 0o4000, f"the {name} file is still set-uid"
+
+
+def idmap_keeps_set_gid(namespace, top):
+    """The caller is in the container, or uses the ID-mapped mount without a user namespace, as with systemd-homed."""
+    (volume := top / "set-gid").mkdir()
+    mapped = id_mapped(namespace, volume)
+    ways = {"inside": ["nsenter", f"--user={namespace}", f"--setuid={USER}", f"--setgid={GROUP}"],
+            "outside": ["setpriv", f"--reuid={BASE + USER}", f"--regid={BASE + GROUP}", "--clear-groups"]}
+    file, directory, acl = pathlib.Path.touch, pathlib.Path.mkdir, "setfacl -m g::rwx,m::rwx"
+    cases = ((file, GROUP, 0o644, "chmod 2775", 0o2775), (file, GROUP + 1, 0o644, "chmod 2775", 0o775),
+             (directory, GROUP, 0o2755, acl, 0o2775), (file, GROUP, 0o2755, acl, 0o2775), (file, GROUP + 1, 0o2644, acl, 0o674),
+             (file, GROUP, 0o2666, "echo more >>", 0o2666), (file, GROUP, 0o2666, "truncate -s 1", 0o2666),
+             (file, GROUP, 0o2776, "echo more >>", 0o776))
+    for way, enter in ways.items():
+        for number, (make, group, mode, command, wanted) in enumerate(cases):
+            make(path := volume / f"{way}-{number}")
+            os.chown(path, USER, group)
+            path.chmod(mode)
+            subprocess.run([*enter, "sh", "-ec", f"{command} {path.name}"], cwd=mapped, check=True)
+            assert path.stat().st_mode & 0o7777 == wanted, f"{command} {path.name}: {path.stat().st_mode:o}"
 
 
 def idmap_is_refused(namespace, top):

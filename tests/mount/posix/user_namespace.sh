@@ -135,8 +135,9 @@ if linux_is_at_least 6.12; then
   done
   part idmap_works "$(at idmap)"
   is "the remover" "$(chordfs trash --json "$(at idmap)/volume" | field "[one['uid'] for one in j['removed']]")" '[300007]'
+  part idmap_keeps_set_gid "$(at idmap)"
   part idmap_is_refused "$(at noidmap)"
-  step "an ID-mapped mount maps owners, clears set-uid bits and names removers; noidmap refuses it"
+  step "an ID-mapped mount maps owners, clears the right set-id bits and names removers; noidmap refuses it"
 else
   step "this kernel has no ID-mapped mounts of FUSE"
 fi
