@@ -50,6 +50,18 @@ TEST_F(DirtyAttributes, AreWrittenBackAloneWithTheTimeOfTheirCall) {
   }
 }
 
+TEST_F(DirtyAttributes, ShowTheTimeOfAWriteInsteadOfAFutureOne) {
+  constexpr std::int64_t kHour = 3'600'000'000'000;
+  delegate();
+  ASSERT_EQ(set({.mtime = world.runtime().wall_now() + kHour}), Errc::ok);
+  ASSERT_EQ(fsync(), Errc::ok);
+  const auto now = world.runtime().wall_now();
+  ASSERT_TRUE(try_write(0, "new"));
+  EXPECT_EQ(run(files.get_attributes(file)).value().mtime(), now);
+  ASSERT_EQ(fsync(), Errc::ok);
+  EXPECT_EQ(other.attr(file).mtime(), now);
+}
+
 TEST_F(DirtyAttributes, DoNotUndoALaterChangeInTheRing) {
   delegate();
   for (const bool by_acl : {true, false}) {

@@ -49,7 +49,7 @@ wire::Attr Writing::shown(wire::Attr seen) const {
   if (!unsent_.empty()) seen.set_ctime(ctime_after(seen.ctime(), changed_at_));
   if (unsent_.bytes() > 0) {
     seen.set_size(std::max(seen.size(), unsent_.end()));
-    seen.set_mtime(std::max(seen.mtime(), written_at_));
+    seen.set_mtime(written_at_);
     // Programs take a file without allocated bytes for one hole, and do not read it.
     const auto more = std::min(unsent_.bytes(), seen.size() - std::min(seen.size(), seen.allocated()));
     seen.set_allocated(seen.allocated() + more);
