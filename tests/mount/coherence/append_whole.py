@@ -13,12 +13,12 @@ RECORDS = sized(3, 12)
 wrong = []
 
 
-def append(path, mark, size, aligned, vectored):
+def append(path, mark, size, aligned, vectored, flags):
     # Of mapped memory the first byte begins a page; of bytes it never does.
     memory = mmap.mmap(-1, size)
     memory[:] = mark * size
     record = memory if aligned else memory[:]
-    log = os.open(path, os.O_WRONLY | os.O_APPEND)
+    log = os.open(path, os.O_WRONLY | os.O_APPEND | flags)
     for _ in range(RECORDS):
         # The mount cannot see the size of a writev(2), as of any write from outside its PID namespace.
         if (os.writev(log, [record]) if vectored else os.write(log, record)) != size:
@@ -26,15 +26,19 @@ def append(path, mark, size, aligned, vectored):
     os._exit(0)
 
 
-for size, aligned, vectored in ((1 << 20, False, False), (1 << 20, True, False), (3 << 20, True, False), (3 << 20, True, True),
-                                ((5 << 20) + 123, False, False), ((2 << 20) + 123, False, True)):
+cases = [(1 << 20, False, False, 0), (1 << 20, True, False, 0), (3 << 20, True, False, 0), (3 << 20, True, True, 0),
+         ((5 << 20) + 123, False, False, 0), ((2 << 20) + 123, False, True, 0)]
+# Each part of a synchronous write is committed, unless the mount sees the call in /proc.
+if os.geteuid() == 0 and os.path.exists("/proc/self/syscall"):
+    cases.append((3 << 20, False, False, os.O_DSYNC))
+for size, aligned, vectored, flags in cases:
     name = f"whole-{size}-{aligned}-{vectored}"
     open(f"{sys.argv[1]}/{name}", "w").close()
     writers = []
     for mount, mark in ((sys.argv[1], b"a"), (sys.argv[1], b"b"), (sys.argv[2], b"c")):
         child = os.fork()
         if child == 0:
-            append(f"{mount}/{name}", mark, size, aligned, vectored)
+            append(f"{mount}/{name}", mark, size, aligned, vectored, flags)
         writers.append(child)
     if any(os.waitpid(child, 0)[1] for child in writers):
         wrong.append(f"{name}: a write failed")

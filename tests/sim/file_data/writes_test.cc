@@ -35,6 +35,19 @@ TEST_F(FileWrites, ASynchronousOneIsStoredOrDroppedWithoutTheDirtyDataBeforeIt) 
   }
 }
 
+TEST_F(FileWrites, ASynchronousAppendStaysInOnePieceWhileItsPartsAreStored) {
+  const auto part = [&](std::uint64_t rest) {
+    return run(files.append(handle, 3, Bytes::copy(unit + unit), rest, 0, Source::synchronous_call)).code();
+  };
+  delegate();
+  client.put_takes = 3s;  // A commit waits 2 s for the next part.
+  ASSERT_EQ(part(2 * kUnit), Errc::ok);
+  world.run_for(100ms);
+  ASSERT_EQ(other.attr(file).size(), 3U) << "another mount could append behind the first part";
+  ASSERT_EQ(part(0), Errc::ok);
+  EXPECT_TRUE(stored() == "old" + unit + unit + unit + unit);
+}
+
 TEST_F(FileWrites, ThatWaitTogetherFailTogetherAndLeaveThePageCache) {
   ASSERT_TRUE(run(files.open(file)).value().unchanged);
   fail("put_block", Errc::disk_full);
