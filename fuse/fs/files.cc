@@ -116,6 +116,8 @@ void Files::inherit(Memo memo) {
   inode.is_inherited = true;
   // The earlier worker may have drained it.
   inode.is_drained = true;
+  // It may also have answered a recall, since which the kernel's size is outdated.
+  inode.pages.recalled();
 }
 
 void Files::skip_earlier_losses() {
