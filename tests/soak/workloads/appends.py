@@ -1,12 +1,14 @@
 """All hosts append records to one log. Each synced record is there once, in one piece, and in the order of time.
 
-Some appenders can also read, as with "a+". Followers get the bytes that the file has in the end.
+Some appenders can also read, as with "a+", and some use asynchronous I/O with O_DSYNC in place of fsync.
+Followers get the bytes that the file has in the end.
 """
 import collections
 import os
 import time
 import zlib
 
+from . import aio
 from .records import excerpt, read_labels, record
 from .workload import Workload, audited
 
@@ -18,6 +20,11 @@ READ_BYTES = 1 << 16
 
 def labels_of(turn_label):
     return [f"{turn_label}.{index}" for index in range(RECORDS_PER_TURN)]
+
+
+def write(descriptor, data):
+    """A turn reports its errors under this name."""
+    return aio.pwrite(descriptor, data, 0)
 
 
 class Appends(Workload):
@@ -33,11 +40,18 @@ class Appends(Workload):
     def work(self, worker):
         for _ in worker.ticks(PERIOD_SECONDS):
             with worker.turn("append") as calls:
-                log = calls.open(f"{worker.top}/log", worker.dice.choice((os.O_WRONLY, os.O_RDWR)) | os.O_APPEND)
+                is_direct = worker.dice.random() < 0.2
+                flags = worker.dice.choice((os.O_WRONLY, os.O_RDWR)) | (os.O_DIRECT | os.O_DSYNC if is_direct else 0)
+                log = calls.open(f"{worker.top}/log", flags | os.O_APPEND)
                 for label in labels_of(calls.label):
-                    calls.write(log, record(label, worker.dice.choice(RECORD_BYTES)))
+                    data = record(label, worker.dice.choice(RECORD_BYTES))
+                    if not is_direct:
+                        calls.write(log, data)
+                    elif calls(write, log, data) != len(data):
+                        calls.anomaly("a short write")
                     worker.await_outage()
-                calls(os.fsync, log)
+                if not is_direct:
+                    calls(os.fsync, log)
 
     def follow(self, worker):
         log, offset = os.open(f"{worker.top}/log", os.O_RDONLY), 0
