@@ -95,6 +95,7 @@ struct stat stat_of(const wire::Attr& attr, ShownAs as) {
   out.st_size = static_cast<off_t>(attr.size());
   out.st_blksize = kIoBytes;
   out.st_blocks = static_cast<blkcnt_t>((used_bytes(attr) + kStatBlockBytes - 1) / kStatBlockBytes);
+  if (as.may_have_dirty_pages && out.st_size > 0 && out.st_blocks == 0) out.st_blocks = 1;
   out.st_atim = timespec_of(attr.atime());
   out.st_mtim = timespec_of(attr.mtime());
   // The name `.snapshots` has come, which an NFS client learns only from the times of its directory.

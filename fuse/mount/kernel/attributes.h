@@ -31,6 +31,8 @@ struct ShownAs {
   Ino st_ino = 0;
   /// fstat(2) and lseek(2) of an open file would use attributes that no recall waits for, so these get only `ttl`.
   bool is_open = false;
+  /// FUSE does not tell of stores to a mapping. Programs take a file without blocks for one hole, and do not read it.
+  bool may_have_dirty_pages = false;
 };
 
 struct stat stat_of(const wire::Attr& attr, ShownAs as = {});

@@ -73,6 +73,7 @@ class Invalidator {
   bool is_settled_from(Ino ino, std::uint64_t offset) {
     return has_no_pages_from(ino, offset) && !has_background_drop(ino);
   }
+  bool may_have_pages(Ino ino) { return !has_no_pages_from(ino, 0); }
   /// The file has just been created, so the kernel has no pages of it.
   void note_new_file(Ino ino) {
     if (!without_pages_.contains(ino) && !files_.contains(ino)) without_pages_.put(ino, 0);

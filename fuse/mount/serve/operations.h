@@ -188,8 +188,11 @@ class Operations {
   bool is_from_nfs_server(const Request& request);
 
   ShownAs shown_as(Ino ino) const {
-    return {
-        .node = subtree_.node_of(ino), .st_ino = files_.st_ino_of(ino), .is_open = files_.open_state(ino).has_value()};
+    const auto file = files_.open_state(ino);
+    return {.node = subtree_.node_of(ino),
+            .st_ino = files_.st_ino_of(ino),
+            .is_open = file.has_value(),
+            .may_have_dirty_pages = file && file->is_writable && invalidator_.may_have_pages(ino)};
   }
   /// Returns the caller with its process, by which the trash tells one `rm -r` from other removals.
   Caller caller_of(const Request& request);
