@@ -25,12 +25,14 @@ bool SystemCall::is_exchange() const {
 }
 
 bool SystemCall::is_ftruncate() const {
-  return number == SYS_ftruncate;
+  // These are the calls of i386 and 32-bit Arm. The 64-bit calls of these numbers truncate nothing.
+  constexpr std::int64_t kCompatFtruncate = 93, kCompatFtruncate64 = 194;
+  return number == SYS_ftruncate || number == kCompatFtruncate || number == kCompatFtruncate64;
 }
 
 bool SystemCall::is_write() const {
   return number == SYS_write || number == SYS_pwrite64 || number == SYS_writev || number == SYS_pwritev ||
-         number == SYS_pwritev2;
+         number == SYS_pwritev2 || number == SYS_io_submit;
 }
 
 bool SystemCall::is_lseek() const {

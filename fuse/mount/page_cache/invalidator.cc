@@ -302,7 +302,7 @@ awaitable<void> Invalidator::wait_for_raise(Ino ino) {
   const auto raises = raises_.at(ino);
   for (const auto& [size, job] : raises)
     while (!job->done) {
-      co_await progress_.wait_for(runtime_, kLookEvery);
+      co_await progress_.wait_for(runtime_, kSettleLookEvery);
       if (!job->done && is_blocked(*job)) break;
     }
 }

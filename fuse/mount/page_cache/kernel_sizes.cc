@@ -25,6 +25,8 @@ constexpr Duration kPeekAfterMin = 200us, kPeekAfterMax = 10ms;
 constexpr Duration kBlockedReplyMax = 50ms, kReplyWaitMax = 2s, kBlockedLockMax = 1s;
 constexpr Duration kLoweringLookEvery = 10ms;
 constexpr Duration kTruncationWaitMax = 100ms;
+/// A raise may wait for a thread or a drop that in turn waits for the pages of the read.
+constexpr Duration kRaiseWaitMax = 500ms;
 
 bool is_own_thread(pid_t thread) {
   return thread > 0 && tgkill(getpid(), thread, 0) == 0;
@@ -48,13 +50,25 @@ void KernelSizes::note_write(Ino ino, std::uint64_t end) {
   invalidator_.note_write(ino);
 }
 
+bool KernelSizes::has_changed(Ino ino) const {
+  const auto file = files_.open_state(ino);
+  return file && (file->has_changed || grown_before_open_.contains(ino));
+}
+
+void KernelSizes::closed(Ino ino) {
+  invalidator_.unwatch(ino);
+  grown_before_open_.erase(ino);
+  // The next open counts generations anew.
+  if (auto* raised = raised_.find(ino)) raised->generation = 0;
+}
+
 // ---- Raising ----
 
 awaitable<void> KernelSizes::raise(Ino ino, bool were_pages_dropped) {
   co_await invalidator_.throttle_raises(ino);
   auto file = files_.open_state(ino);
-  if (!file || !(were_pages_dropped || file->has_changed || direct_reads_.is_changing(ino))) co_return;
-  if (const auto* raised = size_raised_at_.find(ino); raised != nullptr && *raised == file->version) co_return;
+  if (!file || !(were_pages_dropped || has_changed(ino) || direct_reads_.is_changing(ino))) co_return;
+  if (const auto* raised = raised_.find(ino); raised != nullptr && raised->version == file->version) co_return;
   // An outdated last page would show its padding as contents. A size that comes in a reply drops that page instead.
   if (file->has_lapsed_pages && !were_pages_dropped) co_return;
   if (invalidator_.has_background_drop(ino)) co_await invalidator_.drop_pages_if_any(ino);
@@ -62,7 +76,30 @@ awaitable<void> KernelSizes::raise(Ino ino, bool were_pages_dropped) {
   if (!file || file->size == 0) co_return;
   inodes_.note_size(ino, file->size);
   co_await invalidator_.raise_size(ino, file->size);
-  size_raised_at_.put(ino, file->version);
+  raised_.put(ino, {file->version, file->generation, file->size});
+}
+
+bool KernelSizes::may_be_too_small(Ino ino, std::uint64_t end) {
+  const auto file = files_.open_state(ino);
+  if (!is_running_ || !file || !file->is_writable || !has_changed(ino)) return false;
+  // Within a generation, all changes have come through the kernel.
+  const auto* raised = raised_.find(ino);
+  return raised == nullptr ||
+         (raised->version != file->version && (raised->generation != file->generation || raised->size < end));
+}
+
+awaitable<std::uint64_t> KernelSizes::raise_for_read(Ino ino) {
+  const auto version = files_.open_state(ino).value_or(FileSystem::OpenState()).version;
+  const OneShot<Nothing> ended;
+  tasks_.spawn("raise the kernel's size of a file", raise_and_tell(ino, ended));
+  co_await ended.wait_for(runtime_, kRaiseWaitMax);
+  const auto* raised = raised_.find(ino);
+  co_return raised != nullptr && raised->version >= version ? raised->size : 0;
+}
+
+awaitable<void> KernelSizes::raise_and_tell(Ino ino, OneShot<Nothing> ended) {
+  co_await raise(ino, false);
+  ended.set({});
 }
 
 bool KernelSizes::has_only_grown(const wire::Attr& attr) {
@@ -214,6 +251,8 @@ awaitable<void> KernelSizes::wait_for_truncation(Ino ino) {
 }
 
 awaitable<void> KernelSizes::admit_writer(Ino ino) {
+  if (const auto file = files_.open_state(ino); file && inodes_.size_max(ino) < file->size)
+    grown_before_open_.put(ino, true);
   while (lowering_.contains(ino) && lowering_.at(ino).is_unlocked) co_await lowered_.wait();
 }
 
@@ -275,6 +314,7 @@ bool KernelSizes::note_measured(Ino ino, std::optional<std::uint64_t> size, std:
   // In a new generation, a reply may have raised the size since the measurement, before another truncation.
   if (!file || !size || *size > file->size || file->generation != generation) return false;
   inodes_.set_size_max(ino, file->size);
+  if (*size == file->size) raised_.put(ino, {file->version, generation, *size});
   return true;
 }
 

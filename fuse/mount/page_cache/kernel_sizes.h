@@ -3,6 +3,8 @@
 // that an invalidation, a write or another reply has crossed.
 //
 // - A size that is too small would end a read early, so a larger one is also sent as a notification.
+// - An extending write zeroes the cached page from the kernel's size on (fuse_perform_write, since Linux 7.3 and in
+//   stable kernels). So the size of a file that is open for writing is raised before a page gets bytes beyond it.
 // - No notification lowers a size, and with one that is too large a program gets zeros (fuse_read_update_size). So
 //   before a lock is granted or a short read is answered, the kernel is made to fetch the attributes until it has the
 //   right size. KernelInodes knows when that may be needed.
@@ -48,6 +50,16 @@ class KernelSizes {
   InodeAliases& aliases() { return aliases_; }
   /// Raises the kernel's size of a file that other mounts are changing to the one that this mount knows.
   awaitable<void> raise(Ino ino, bool were_pages_dropped);
+  /// Returns true if the kernel may have missed a change that another mount has made to an open file.
+  bool has_changed(Ino ino) const;
+  /// Returns true if the file is open for writing, and the kernel's size may be less than `end`.
+  bool may_be_too_small(Ino ino, std::uint64_t end);
+  /// Raises the size for a read whose pages are locked. Returns the new size, or 0 if that has failed.
+  awaitable<std::uint64_t> raise_for_read(Ino ino);
+  /// Returns the kernel's size, if the file can be reached. The thread's call may hold the inode's lock.
+  awaitable<std::optional<std::uint64_t>> measure(Ino ino, pid_t thread) {
+    return fetch_for_lock_holder(ino, thread, UINT64_MAX);
+  }
   /// Raises or lowers the size for a thread that is about to get a lock. Its call must keep no page locked.
   awaitable<void> correct(Ino ino, pid_t thread, bool were_pages_dropped);
   bool may_be_too_large(Ino ino) const;
@@ -78,7 +90,7 @@ class KernelSizes {
   /// A raise makes the kernel ignore the reply, which it needs for a smaller size and for its permission checks.
   bool has_only_grown(const wire::Attr& attr);
   /// The file has no handle left.
-  void closed(Ino ino) { invalidator_.unwatch(ino); }
+  void closed(Ino ino);
 
  private:
   static constexpr std::size_t kFilesMax = 1024;
@@ -92,6 +104,10 @@ class KernelSizes {
   struct Patience {
     Duration blocked, all;
   };
+  /// The kernel has got this size of the file.
+  struct Raised {
+    std::uint64_t version = 0, generation = 0, size = 0;
+  };
   struct Summary {
     std::uint64_t size = 0;
     std::array<std::uint32_t, 3> permissions{};
@@ -102,6 +118,7 @@ class KernelSizes {
   Result<void> refuse_lock_holder(Ino ino);
   bool has_same_permissions(const wire::Attr& attr);
   bool is_truncating(Ino ino) const { return lowering_.contains(ino) && lowering_.at(ino).is_truncating; }
+  awaitable<void> raise_and_tell(Ino ino, OneShot<Nothing> ended);
   awaitable<void> lower_for_seek(Ino ino, pid_t thread);
   /// Returns the kernel's size after the fetch, which is left out for a size up to `size_max`.
   awaitable<std::optional<std::uint64_t>> fetch_for_lock_holder(Ino ino, pid_t thread,
@@ -123,8 +140,9 @@ class KernelSizes {
   bool is_running_ = false, may_open_by_handle_ = false, has_warned_ = false;
   InodeAliases aliases_{runtime_};
   Semaphore probes_{kProbesMax};
-  Lru<Ino, std::uint64_t> size_raised_at_{kFilesMax};  ///< The kernel has got the size of these versions.
-  Lru<Ino, bool> reached_{kFilesMax};                  ///< The last probe has found a way to these files.
+  Lru<Ino, Raised> raised_{kFilesMax};
+  Lru<Ino, bool> grown_before_open_{kFilesMax};  ///< These have grown between the kernel's lookup and its open.
+  Lru<Ino, bool> reached_{kFilesMax};            ///< The last probe has found a way to these files.
   Lru<Ino, Summary> replied_{kFilesMax};
   std::map<Ino, Lowering> lowering_;
   std::multiset<Ino> seeking_;  ///< An entry for each lower_for_seek() that is running.

@@ -15,8 +15,8 @@ namespace chordfs::mount {
 
 /// How many times a read is done at most, if programs go on writing past the pages that it is to fill (Locked::is_old).
 static constexpr int kReadAttempts = 40;
-/// So often a read lowers the kernel's size of a file that other hosts go on truncating.
-static constexpr int kLoweringsMax = 8;
+/// So often a read corrects the kernel's size of a file that other hosts go on resizing.
+static constexpr int kCorrectionsMax = 8;
 static constexpr Duration kLookAtWriteBackEvery = 50ms;
 
 awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, std::uint64_t offset,
@@ -39,12 +39,25 @@ awaitable<void> Operations::read(Request request, Ino ino, fuse_file_info info, 
   const auto may_be_padded = [&] {
     return bytes && bytes->size() < size && to == Destination::page_cache && sizes_.may_be_too_large(ino);
   };
-  for (int lowerings = 0; lowerings < kLoweringsMax && may_be_padded(); ++lowerings) {
-    const bool is_lowered = co_await sizes_.lower_for_read(ino, request.process());
+  std::uint64_t raised_to = 0;
+  const auto may_exceed_size = [&] {
+    if (!bytes || bytes->empty() || to != Destination::page_cache || may_be_padded()) return false;
+    return offset + bytes->size() > raised_to && sizes_.may_be_too_small(ino, offset + bytes->size());
+  };
+  for (int corrections = 0; corrections < kCorrectionsMax && (may_be_padded() || may_exceed_size()); ++corrections) {
+    bool is_corrected = false;
+    if (may_be_padded()) {
+      raised_to = 0;
+      is_corrected = co_await sizes_.lower_for_read(ino, request.process());
+    } else {
+      raised_to = co_await sizes_.raise_for_read(ino);
+      is_corrected = raised_to > 0;
+    }
     // A recall during the wait has left these pages out.
     bytes = co_await files_.read(info.fh, offset, size);
-    if (!is_lowered) break;
+    if (!is_corrected) break;
   }
+  if (may_exceed_size()) invalidator_.drop_pages_later(ino);
   for (int attempt = 1; bytes && locked.is_old(); ++attempt) {
     if (attempt == kReadAttempts) invalidator_.drop_pages_later(ino);
     if (attempt == kReadAttempts) break;
@@ -203,13 +216,17 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
 awaitable<Result<void>> Operations::check_truncation(const Request& request, Ino ino, Handle handle,
                                                      std::uint64_t size) {
   const bool has_failed = failed_writes_.take(handle);
-  const auto call = system_call_of(request.process()).value_or(SystemCall());
-  // A write from a bad buffer fails before the mount hears of it.
-  if (call.is_ftruncate() || (!has_failed && !call.is_write())) co_return Result<void>();
+  const auto call = system_call_of(request.process());
+  // A write from a bad buffer fails before the mount hears of it, so every other call is suspect.
+  if (call ? call->is_ftruncate() : !has_failed) co_return Result<void>();
   CO_TRY(const auto attr, co_await files_.get_attributes(ino));
-  const auto file = files_.open_state(ino);
-  if (attr.size() == size || failed_writes_.has_written(handle, size, attr.size()) || (file && !file->has_changed))
+  if (attr.size() == size || failed_writes_.has_written(handle, size, attr.size()) || !sizes_.has_changed(ino))
     co_return Result<void>();
+  if (call && !has_failed && !call->is_write()) {
+    // io_uring both writes and truncates. The kernel's own truncation is to the size that it has cached.
+    const auto cached = co_await sizes_.measure(ino, request.process());
+    if (cached.value_or(size) != size) co_return Result<void>();
+  }
   // The kernel ignores this error. A program that /proc does not show can repeat its call.
   co_return Error{Errc::io_error, "a file that other mounts have changed is not truncated after a failed write"};
 }

@@ -26,7 +26,7 @@ TEST(SystemCalls, BothFormsOfRenameatAreRenames) {
 }
 
 TEST(SystemCalls, EveryFormOfWriteIsAWrite) {
-  for (const long call : {SYS_write, SYS_pwrite64, SYS_writev, SYS_pwritev, SYS_pwritev2, SYS_ftruncate})
+  for (const long call : {SYS_write, SYS_pwrite64, SYS_writev, SYS_pwritev, SYS_pwritev2, SYS_io_submit, SYS_ftruncate})
     EXPECT_EQ(SystemCall{.number = call}.is_write(), call != SYS_ftruncate);
 }
 
