@@ -7,7 +7,8 @@ chordfs_library(chordfs_mount
     caller/system_call.cc
     disk_cache/cache_directory.cc disk_cache/local_disk_cache.cc
     kernel/attributes.cc kernel/directory.cc kernel/flags.cc kernel/kernel_inodes.cc kernel/moved_names.cc
-    kernel/newer_protocol.cc kernel/owners.cc kernel/private_device.cc kernel/request.cc kernel/subtree.cc kernel/whole_write.cc
+    kernel/newer_protocol.cc kernel/owners.cc kernel/private_device.cc kernel/request.cc kernel/subtree.cc
+    kernel/sync_option.cc kernel/whole_write.cc
     page_cache/direct_reads.cc page_cache/direct_writes.cc page_cache/kernel_sizes.cc page_cache/page_twins.cc
     page_cache/size_probe.cc page_cache/stalled_read_ahead.cc
     restart/fd_passing.cc restart/keeper.cc restart/kept.cc restart/line.cc restart/memory_file.cc restart/receive_buffer.cc

@@ -1,7 +1,6 @@
 #pragma once
-// The kernel splits a write(2) past its pages into requests of the pages of 1 MiB of the program's memory, and sends
-// the next when it has the answer to the last. No request says how much is to come; the thread that waits in the call
-// does.
+// The kernel splits a write(2) past its pages into requests of the pages of 1 MiB of the program's memory. No request
+// says how much is to come; the thread that waits in the call does.
 
 #include <cstddef>
 #include <cstdint>
@@ -18,5 +17,10 @@ constexpr std::size_t whole_bytes_max(std::size_t page_bytes) {
 
 /// Returns how many bytes a write(2) or pwrite(2) writes, or 0 if that cannot be told.
 std::uint64_t bytes_of_write(const std::optional<SystemCall>& call);
+
+/// Returns true if the kernel will go on with the thread's write, which has reached the offset `end` and has `rest`
+/// bytes left. It ends the call early at RLIMIT_FSIZE, near 2 GiB, and at a fault in the buffer. This is not for the
+/// event loop, because the buffer may be a mapping of this mount.
+bool write_goes_on(pid_t thread, std::uint64_t end, std::uint64_t rest);
 
 }  // namespace chordfs::mount

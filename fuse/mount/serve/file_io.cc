@@ -6,6 +6,8 @@
 #include <functional>
 
 #include "fuse/mount/caller/system_call.h"
+#include "fuse/mount/kernel/private_device.h"
+#include "fuse/mount/kernel/whole_write.h"
 #include "fuse/mount/serve/operations.h"
 #include "fuse/mount/serve/work.h"
 #include "proto/base/at_end.h"
@@ -110,10 +112,20 @@ std::uint64_t Operations::rest_of_call(const Request& request, Handle handle, st
   return bytes - size;
 }
 
+awaitable<bool> Operations::will_send_rest(pid_t thread, std::uint64_t end, std::uint64_t rest) {
+  bool goes_on = false;
+  co_await apart(files_.client().runtime(), [&] {
+    close_inherited_descriptors();
+    goes_on = write_goes_on(thread, end, rest);
+  });
+  co_return goes_on;
+}
+
 Operations::Tried Operations::try_write(Request& request, Ino ino, const fuse_file_info& info, std::uint64_t offset,
                                         const Bytes& bytes, CallNumber call) {
-  const bool is_whole_call =
-      bytes.size() <= whole_bytes_max(static_cast<std::size_t>(getpagesize())) && !rests_.contains(info.fh);
+  const bool is_whole_call = bytes.size() <= whole_bytes_max(static_cast<std::size_t>(getpagesize())) &&
+                             !rests_.contains(info.fh) &&
+                             !((info.flags & O_APPEND) && append_parts_.is_serving(info.fh));
   if (!is_whole_call || !past_pages_.contains(info.fh) || info.writepage || (info.flags & O_DSYNC) ||
       !invalidator_.is_settled_from(ino, offset))
     return Tried::refused;
@@ -162,6 +174,11 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   bool has_succeeded = false;
   const auto may_fail = failed_writes_.writing(info.fh, has_succeeded);
   auto size = bytes.size();
+  const auto before = info.flags & O_APPEND ? append_parts_.before(info.fh, offset) : std::nullopt;
+  const auto part = append_parts_.serve(info.fh, {request.number(), offset + size}, has_succeeded);
+  // The kernel has ended an abandoned call, so this is another one. After a failure it reports the first error.
+  if (before && !files_.is_abandoned(before->call))
+    if (!co_await before->has_succeeded.wait()) co_return request.finish(EIO);
   const bool past_pages = past_pages_.contains(info.fh), is_buffered = !past_pages && !(info.flags & O_DIRECT);
   auto locked = is_buffered ? invalidator_.writing(ino, offset, size, false) : Invalidator::Locked();
   if (is_buffered) twins_.written(ino, offset, bytes.view());
@@ -190,21 +207,25 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   // O_APPEND counts as it is set now: fcntl(F_SETFL) may have changed it since the file was opened.
   auto rest = info.flags & O_APPEND ? rest_of_call(request, info.fh, offset, size) : 0;
   // The next fsync would wait for a rest that may not come, which is worth it only where hosts share the file.
-  if (rest == kRestUnknown && is_buffered && !files_.open_state(ino).value_or(FileSystem::OpenState()).has_changed)
-    rest = 0;
+  if (rest == kRestUnknown && is_buffered && !sizes_.has_changed(ino)) rest = 0;
   // Any part may be the last, which must be durable when it is acknowledged.
   if (rest == kRestUnknown && (info.flags & O_DSYNC)) rest = 0;
+  // The kernel sends a request to sync after a buffered write, but not after every other (fuse_aio_complete).
+  const bool needs_sync = (info.flags & O_DSYNC) && !is_buffered;
+  if (needs_sync && rest > 0)
+    if (!co_await will_send_rest(request.process(), offset + size, rest)) {
+      rest = 0;
+      rests_.erase(info.fh);
+    }
   // The sync that follows could fail as well, but not drop the bytes: a program that repeats the write would double
   // them.
-  const bool is_synchronous = (info.flags & O_DSYNC) && (past_pages || info.flags & O_APPEND);
-  const auto source = is_synchronous ? Source::synchronous_call : Source::call;
+  const bool commits = needs_sync || ((info.flags & O_DSYNC) && (info.flags & O_APPEND));
+  const auto source = commits ? Source::synchronous_call : Source::call;
   auto done = info.flags & O_APPEND
                   ? co_await files_.append(info.fh, offset, std::move(bytes), rest, request.number(), source)
                   : co_await files_.write(info.fh, offset, std::move(bytes), request.number(), source);
   if (past_pages) co_await invalidator_.drop_pages_from(ino, offset);
-  // After a write through its pages the kernel sends a request to sync by itself.
-  if (done && (info.flags & O_DSYNC) && past_pages && rest == 0)
-    done = co_await files_.sync(info.fh, ino, request.number());
+  if (done && needs_sync && rest == 0) done = co_await files_.sync(info.fh, ino, request.number());
   if (!done) co_return request.fail(done.error());
   co_await invalidator_.settle(ino);
   sizes_.note_write(ino, offset + size);
@@ -248,7 +269,7 @@ awaitable<void> Operations::allocate(Request request, Ino ino, Handle handle, st
   auto done = co_await files_.allocate(handle, offset, length, how, request.number());
   if (done && how != Allocate::extend && how != Allocate::keep) twins_.zeroed(ino, {offset, offset + length});
   if (done && (how == Allocate::extend || how == Allocate::zero)) sizes_.note_write(ino, offset + length);
-  if (done && synchronous_.contains(handle)) done = co_await files_.sync(handle, ino, request.number());
+  if (done && is_synchronous(handle)) done = co_await files_.sync(handle, ino, request.number());
   co_await finish(std::move(request), ino, std::move(done));
 }
 
@@ -271,7 +292,7 @@ awaitable<void> Operations::copy(Request request, Handle from, std::uint64_t fro
   if (!copied) co_return request.fail(copied.error());
   co_await invalidator_.settle(to_ino);
   if (*copied > 0) sizes_.note_write(to_ino, to_offset + *copied);
-  if (synchronous_.contains(to))
+  if (is_synchronous(to))
     if (const auto synced = co_await files_.sync(to, to_ino, request.number()); !synced)
       co_return request.fail(synced.error());
   request.written(*copied);

@@ -14,12 +14,14 @@
 #include <string_view>
 
 #include "fuse/fs/filesystem.h"
+#include "fuse/mount/kernel/append_parts.h"
 #include "fuse/mount/kernel/directory.h"
 #include "fuse/mount/kernel/flags.h"
 #include "fuse/mount/kernel/moved_names.h"
 #include "fuse/mount/kernel/owners.h"
 #include "fuse/mount/kernel/request.h"
 #include "fuse/mount/kernel/subtree.h"
+#include "fuse/mount/kernel/sync_option.h"
 #include "fuse/mount/kernel/written_modes.h"
 #include "fuse/mount/page_cache/direct_reads.h"
 #include "fuse/mount/page_cache/direct_writes.h"
@@ -64,7 +66,10 @@ class Operations {
   Operations(const Operations&) = delete;
 
   /// `device` is the mount's "MAJOR:MINOR".
-  void start(std::string device) { sizes_.start(std::move(device)); }
+  void start(std::string device) {
+    sync_option_.start(device);
+    sizes_.start(std::move(device));
+  }
   /// Call this while requests are still served.
   awaitable<void> stop() {
     co_await stalled_reads_.stop();
@@ -246,6 +251,10 @@ class Operations {
   /// Opened with O_DSYNC, or by an NFS server. The kernel passes that flag with writes, but not with copies and
   /// allocations.
   std::map<Handle, fs::Memo> synchronous_;
+  SyncOption sync_option_;
+  bool is_synchronous(Handle handle) { return synchronous_.contains(handle) || sync_option_.is_on(); }
+  /// Returns false if the kernel will end the thread's write(2) at `end`, although `rest` bytes are left.
+  awaitable<bool> will_send_rest(pid_t thread, std::uint64_t end, std::uint64_t rest);
   /// How much is still to come of a write(2) that the kernel may have split.
   std::uint64_t rest_of_call(const Request& request, Handle handle, std::uint64_t offset, std::size_t size);
 
@@ -253,6 +262,7 @@ class Operations {
     std::uint64_t offset = 0, bytes = 0;
   };
   std::map<Handle, Rest> rests_;  ///< Of calls of which a part has come.
+  AppendParts append_parts_;
   std::map<Handle, std::shared_ptr<Directory>> directories_;
   Handle next_directory_ = first_number(memos_.generation());
   /// Directories in which a name was looked up since they were listed last; of many, some.
