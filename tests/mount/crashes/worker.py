@@ -4,9 +4,11 @@ OTHER is TOP through another mount. On a slow machine a pause may let a check mi
 """
 import concurrent.futures
 import contextlib
+import ctypes
 import fcntl
 import mmap
 import os
+import resource
 import signal
 import struct
 import subprocess
@@ -14,9 +16,11 @@ import sys
 import termios
 import time
 
+import aio
 from losses import may_lose_inodes
 from posix_calls import (EXCHANGE, GET_FLAGS, GET_XFLAGS, NOBODY, SET_FLAGS, SET_XFLAGS, attempt, libc, read, renameat2, write)
 
+MIB = 1 << 20
 top, other_top, node, keeper, log = sys.argv[1:6]
 begin = concurrent.futures.ThreadPoolExecutor().submit
 descriptors = contextlib.ExitStack()
@@ -76,21 +80,101 @@ def writer(name, flags=os.O_WRONLY):
 def synchronous_writes_wait(how=os.O_DSYNC):
     for flags in os.O_WRONLY, os.O_WRONLY | os.O_APPEND, os.O_RDWR, os.O_RDWR | os.O_APPEND:
         assert waits_for_ring(os.write, writer(str(flags), flags | how), b"new"), flags
+        assert waits_for_ring(aio.pwrite, writer(f"direct-{flags}", flags | how | os.O_DIRECT), b"new", 0), flags
 
 
-def synchronous_copies_and_allocations_wait():
+def synchronous_copies_and_allocations_wait(how=os.O_DSYNC):
     """Without O_DSYNC, the journal acknowledges such changes in a directory that is delegated."""
     os.mkdir("delegated")
-    write("delegated/source")
-    source = opened("delegated/source", os.O_RDONLY)
-    for number in range(10):
-        target = opened(f"delegated/copy-{number}", os.O_CREAT | os.O_WRONLY | os.O_DSYNC)
-        assert waits_for_ring(os.copy_file_range, source, target, 100, 0, 0)
+    # The kernel copies a small file by writing it.
+    write("delegated/small")
+    write("delegated/large", bytes(MIB // 4))
+    for number, source in enumerate(5 * [opened(f"delegated/{name}", os.O_RDONLY) for name in ("small", "large")]):
+        target = opened(f"delegated/copy-{number}", os.O_CREAT | os.O_WRONLY | how)
+        assert waits_for_ring(os.copy_file_range, source, target, MIB, 0, 0)
         assert waits_for_ring(os.posix_fallocate, target, 0, 200)
 
 
 def all_writes_wait():
     synchronous_writes_wait(0)
+
+
+def copies_and_allocations_wait_after_a_remount():
+    subprocess.run(["mount", "--internal-only", "--options-mode=ignore", "-o", "remount,sync", top], check=True)
+    synchronous_copies_and_allocations_wait(0)
+
+
+def short_synchronous_appends_outlive_the_mount():
+    limited, faulting = (opened(name, os.O_CREAT | os.O_WRONLY | os.O_APPEND | os.O_DSYNC) for name in ("limit", "fault"))
+    memory, pid = mmap.mmap(-1, 4 * MIB), worker()
+    resource.setrlimit(resource.RLIMIT_FSIZE, (2 * MIB, resource.getrlimit(resource.RLIMIT_FSIZE)[1]))
+    assert os.write(limited, memory) == 2 * MIB
+    libc.mprotect(ctypes.byref(ctypes.c_char.from_buffer(memory, MIB)), MIB, 0)
+    assert os.write(faulting, memory) == MIB
+    os.kill(int(keeper), signal.SIGSTOP)
+    for process in pid, int(keeper):
+        os.kill(process, signal.SIGKILL)
+    assert [os.path.getsize(other(name)) for name in ("limit", "fault")] == [2 * MIB, MIB]
+
+
+def the_parts_of_an_append_keep_their_order():
+    data = b"".join(bytes([mark]) * MIB for mark in b"ABC") + b"D"
+    for flags in os.O_WRONLY, os.O_WRONLY | os.O_DIRECT, os.O_RDWR | os.O_DIRECT:
+        for number, call in enumerate((aio.pwrite, os.pwrite)):
+            write(other(name := f"{flags}.{number}"), b"old")
+            fd = opened(name, flags)
+            fcntl.fcntl(fd, fcntl.F_SETFL, flags | os.O_APPEND)
+            assert call(fd, data, 0) == len(data)
+            assert read(other(name)) == b"old" + data, name
+
+
+def grown_elsewhere(name, flags=os.O_RDWR):
+    """Returns a descriptor of a file of 3,000 bytes, of which the kernel knows the first 100."""
+    fd = opened(name, os.O_CREAT | flags)
+    os.write(fd, b"a" * 100)
+    os.fsync(fd)
+    memory = mmap.mmap(fd, 100) if flags == os.O_RDWR else None
+    with open(other(name), "ab") as theirs:
+        theirs.write(b"b" * 2900)
+    return fd, memory
+
+
+def an_extension_zeroes_nothing_of_another_host():
+    for name, extend, *arguments in ("write", os.pwrite, b"c", 3500), ("allocate", os.posix_fallocate, 0, 3501):
+        fd, memory = grown_elsewhere(name)
+        with memory:
+            memory[0] = 0
+            extend(fd, *arguments)
+            assert os.pread(fd, 3000, 0).count(b"b") == 2900, name
+            memory.flush()
+        assert read(other(name)).count(b"b") == 2900, name
+
+
+def a_write_from_a_bad_buffer_truncates_nothing():
+    unmapped = 8
+    for name in "io_submit", "restart":
+        fd, _ = grown_elsewhere(name, os.O_RDWR | os.O_DIRECT)
+        if name == "restart":
+            restart()
+            assert libc.pwrite(fd, *map(ctypes.c_long, (unmapped, 1, MIB))) < 0
+        else:
+            assert attempt(aio.pwrite, fd, b"c", MIB, unmapped) == "EFAULT"
+        assert os.path.getsize(other(name)) == 3000, name
+
+
+def a_seek_across_a_restart_finds_the_end():
+    fd, _ = grown_elsewhere("file", os.O_WRONLY)
+    os.kill(worker(), signal.SIGKILL)
+    assert os.lseek(fd, 0, os.SEEK_END) == 3000
+
+
+def a_mapped_file_is_no_hole():
+    fd = opened("file", os.O_CREAT | os.O_RDWR)
+    os.ftruncate(fd, MIB)
+    assert os.stat("file").st_blocks == 0
+    with mmap.mmap(fd, 0) as memory:
+        memory[0] = 1
+        assert os.stat("file").st_blocks > 0
 
 
 def directory_changes_wait():

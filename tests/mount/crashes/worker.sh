@@ -7,8 +7,9 @@
 . "$here/lib/fstab_lib.sh"
 isolated || skip "only root can act as another user, and make namespaces"
 check() {  # check MOUNT FUNCTION...
-  CHORDFS_TEST=$work PYTHONPATH=$PYTHONPATH:$here/posix timeout 600 python3 "$here/crashes/worker.py" "${seen_from-}$(at "$1")" \
-    "$(at other)/top" "${node_pid[a]}" "${mount_pid[$1]-${keeper-}}" "$work/log/mount-$1.1.log" "${@:2}" || fail "on mount $1"
+  CHORDFS_TEST=$work PYTHONPATH=$PYTHONPATH:$here/posix:$here/../soak/workloads timeout 600 python3 "$here/crashes/worker.py" \
+    "${seen_from-}$(at "$1")" "$(at other)/top" "${node_pid[a]}" "${mount_pid[$1]-${keeper-}}" "$work/log/mount-$1.1.log" "${@:2}" ||
+    fail "on mount $1"
 }
 mount_top() {  # mount_top NAME OPTIONS
   mount_options=(-o "subdir=/top,$2")
@@ -19,6 +20,14 @@ arcs=1
 start_node a
 mount_ring other a
 mkdir "$(at other)/top"
+
+mount_top dying rw
+check dying the_parts_of_an_append_keep_their_order an_extension_zeroes_nothing_of_another_host a_mapped_file_is_no_hole \
+  a_write_from_a_bad_buffer_truncates_nothing a_seek_across_a_restart_finds_the_end \
+  copies_and_allocations_wait_after_a_remount short_synchronous_appends_outlive_the_mount
+wait "${mount_pid[dying]}" 2>/dev/null || true
+unset 'mount_pid[dying]'
+wait_until "fusermount3 -u dying" 60 unmounted dying
 
 mount_top cached timeout=1h,cache-size=16M
 may_lose cached '/top/fenced*'
