@@ -10,6 +10,7 @@
 
 #include "proto/base/at_once.h"
 #include "proto/snapshots/tree_view.h"
+#include "proto/wire/posix/acl.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/steps.h"
 #include "tools/cli/output/text.h"
@@ -67,8 +68,15 @@ awaitable<Result<std::vector<Item>>> removals_of(Client& client, std::vector<Ite
     if (dir.removed) dir.through.push_back(*dir.removed);
     CO_TRY(auto items, co_await removed_from(client, dir.ino, above, name));
     // Where a directory of today has the path, nothing above it has to come back.
-    for (auto& item : items)
-      all.emplace_back(std::move(item)).through = dirs.front().removed ? dir.through : std::vector<Removed>();
+    if (dir.removed && !dirs.front().removed) {
+      dir.through.clear();
+      dir.merges.push_back({.path = above, .removed = dir.ino, .today = dirs.front().ino});
+    }
+    for (auto& item : items) {
+      item.through = dir.through;
+      item.merges = dir.merges;
+      all.push_back(std::move(item));
+    }
   }
   std::ranges::sort(all, std::greater(), [](const Item& item) { return item.removed->what.at(); });
   co_return all;
@@ -78,6 +86,30 @@ awaitable<Result<std::vector<Item>>> removals_of(Client& client, std::vector<Ite
 void note_name(std::vector<Item>& items, const std::string& name, wire::FileType type) {
   for (auto& item : std::ranges::equal_range(items, name, {}, &Item::name))
     item.name_in_use = type != wire::FILE_DIRECTORY || !item.is_directory;
+}
+
+struct Access {
+  wire::Attr attr;
+  std::string acl = {};
+};
+
+awaitable<Result<Access>> read_access(Client& client, Ino dir) {
+  wire::Query query;
+  query.mutable_get_inode()->set_ino(dir);
+  query.mutable_get_inode()->set_with_xattrs(true);
+  CO_TRY(const auto answer, co_await client.query(client.arc_of_ino(dir), std::move(query)));
+  Access access{.attr = answer.inode().attr()};
+  for (const auto& xattr : answer.inode().xattrs())
+    if (xattr.name() == kAccessAcl) access.acl = xattr.value();
+  co_return access;
+}
+
+bool admits_more(const Access& then, const Access& now) {
+  constexpr std::uint32_t kReadByOthers = 0055;
+  const auto before = then.attr.mode() & kReadByOthers, after = now.attr.mode() & kReadByOthers;
+  if (before == kReadByOthers && then.acl.empty()) return false;
+  if (now.attr.uid() != then.attr.uid() && now.attr.uid() != 0) return true;
+  return after != 0 && (now.attr.gid() != then.attr.gid() || now.acl != then.acl || (after & ~before) != 0);
 }
 
 Error not_in_trash(const std::string& path) {
@@ -125,6 +157,15 @@ awaitable<Result<Way>> find_way(FileSystem& files, std::string path) {
     way.ends.push_back({.name = last, .path = path, .ino = today->ino(), .is_directory = true});
   if (way.ends.empty() && !today) co_return not_in_trash(path);
   co_return way;
+}
+
+awaitable<Result<bool>> opens_to_more_users(Client& client, Merge merge) {
+  const auto then = co_await read_access(client, merge.removed);
+  // It has just expired, and nothing shows any more whom it kept out.
+  if (then.code() == Errc::bad_handle) co_return true;
+  CO_TRY_VOID(then);
+  CO_TRY(const auto now, co_await read_access(client, merge.today));
+  co_return admits_more(*then, now);
 }
 
 awaitable<Result<bool>> TrashReader::list_directories(std::size_t most, std::set<Ino>& dirs) {

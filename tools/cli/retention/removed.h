@@ -15,6 +15,12 @@
 
 namespace chordfs::cli {
 
+/// What was in a removed directory goes into the one that has its path today.
+struct Merge {
+  std::string path;
+  Ino removed = 0, today = 0;
+};
+
 /// A name in the trash, or a directory of today in which others may have stood.
 struct Item {
   std::string name, path;
@@ -25,6 +31,7 @@ struct Item {
   std::optional<std::uint64_t> size = {};  ///< This is missing if the inode has left the trash.
   std::int64_t born = 0;                   ///< This is as in wire::Attr.
   std::vector<Removed> through = {};       ///< At the top: these removed directories lie between Way::from and it.
+  std::vector<Merge> merges = {};          ///< At the top: these removed directories above it do not come back.
 };
 
 /// The way to a path.
@@ -35,6 +42,9 @@ struct Way {
 
 /// The way also leads through removed directories whose names have been given to others since.
 awaitable<Result<Way>> find_way(FileSystem& files, std::string path);
+
+/// Returns true if a user may list or enter the directory of today who could not do so with the removed one.
+awaitable<Result<bool>> opens_to_more_users(Client& client, Merge merge);
 
 /// A TrashReader reads the trash one directory at a time.
 class TrashReader {

@@ -28,6 +28,10 @@ constexpr std::size_t kRestoredAtOnce = 32, kRestoredDirectoriesAtOnce = 16;
 /// By then the partitions of a large directory have told its inode of their changes, which moves its mtime.
 constexpr Duration kPartitionsToldWithin = 1500ms;
 
+constexpr std::string_view kIsMoreOpen =
+    "the directory that has this name now is open to more users than the removed one: restrict it, or restore with "
+    "--to";
+
 struct RestoreAsked {
   std::string path, to, at;
   bool recursive = false, dry_run = false;
@@ -155,6 +159,14 @@ class Restorer {
       CO_TRY(const auto there, co_await look_at(files_, place));
       now = item.is_directory && there && there->type() == wire::FILE_DIRECTORY ? there->ino() : 0;
       if (now == 0) left_[item.path] = "its name is in use by another file or directory: restore it with --to";
+      if (now != 0) {
+        const Merge merge{.path = item.path, .removed = item.ino, .today = now};
+        CO_TRY(const bool exposes, co_await opens_to_more_users(files_.client(), merge));
+        if (exposes) {
+          left_[item.path] = kIsMoreOpen;
+          co_return false;
+        }
+      }
     } else if (done.code() == Errc::not_found) {
       now = 0;
       left_[item.path] = "it is no longer in the trash";
@@ -222,6 +234,14 @@ class Restorer {
   std::map<std::string, std::string> left_;
 };
 
+awaitable<Result<void>> check_merges(Client& client, const Item& top) {
+  for (const auto& merge : top.merges) {
+    CO_TRY(const bool exposes, co_await opens_to_more_users(client, merge));
+    if (exposes) co_return Error{Errc::not_permitted, fmt::format("{}: {}", printable(merge.path), kIsMoreOpen)};
+  }
+  co_return Result<void>();
+}
+
 /// Where it stood. Removed directories on the way come back, empty.
 awaitable<Result<EntryPlace>> old_place(FileSystem& files, Ino dir, const Item& top, const RestoreAsked& asked) {
   for (const auto& removed : top.through) {
@@ -278,6 +298,8 @@ awaitable<Result<int>> restore(FileSystem& files, RestoreAsked asked, bool as_js
                                 asked.recursive ? "from this path or its subdirectories" : "of this name",
                                 at ? " that existed at that time" : "")};
   if (*chosen.first_is_directory && !asked.recursive) co_return needs_recursive(asked.path);
+  for (const auto& item : items)
+    if (asked.to.empty() && chosen.has(item)) CO_TRY_VOID(co_await check_merges(files.client(), item));
   const auto& top = *std::ranges::find_if(items, [&](const Item& item) { return chosen.has(item); });
   CO_TRY(auto place, asked.to.empty() ? co_await old_place(files, way.from, top, asked)
                                       : co_await resolve_target(files, asked.to, top.name));
