@@ -90,18 +90,19 @@ class RollBack {
       set.flags = flags;
       CO_TRY_VOID(co_await files_.set_attributes(ino, set));
     }
-    if (std::ranges::any_of(plan_.directories,
-                            [](const auto& dir) { return dir.changes_quota && dir.then.has_quota(); }))
-      CO_TRY_VOID(co_await prepare_for_quota(dynamic_cast<RingClient&>(files_.client()),
-                                             plan_.directories.front().today.ino()));
     // Last, because each name that comes or goes moves a directory's time, and a flag may forbid it.
     for (const auto& dir : plan_.directories) {
       if (dir.today.read_only()) continue;
-      auto done = co_await restore_attributes(dir.then, dir.today.ino());
-      if (done && dir.changes_quota) done = co_await set_quota(files_.client(), dir.today.ino(), dir.then.quota());
+      const auto done = co_await restore_attributes(dir.then, dir.today.ino());
       if (!done) co_return about(dir.path, done.error());
     }
     show_status("");
+    const auto limited = co_await restore_quotas();
+    if (limited.code() == Errc::not_permitted && target_.directory.ino() == 0)
+      fmt::print(stderr, "Note: subdirectories of {} had quotas, which only an administrator can set.\n",
+                 printable(target_.path));
+    else
+      CO_TRY_VOID(limited);
     counts_.unchanged = plan_.unchanged;
     co_return counts_;
   }
@@ -128,7 +129,8 @@ class RollBack {
 
   /// A quota of today that is to change must not stop the copying.
   awaitable<Result<void>> lift_quotas() {
-    if (std::ranges::none_of(plan_.directories, &Directory::changes_quota)) co_return Result<void>();
+    if (target_.directory.ino() == 0 || std::ranges::none_of(plan_.directories, &Directory::changes_quota))
+      co_return Result<void>();
     // This changes nothing, and fails if this user may not set quotas.
     const auto& top = plan_.directories.front();
     if (auto may = co_await set_quota(files_.client(), top.today.ino(), top.today.quota()); !may)
@@ -141,6 +143,19 @@ class RollBack {
       undo_.add(fmt::format("give {} its quota back ({})", printable(dir.path), options_for(dir.today.quota())),
                 [attr = dir.today](FileSystem& files) { return set_quota(files.client(), attr.ino(), attr.quota()); });
       CO_TRY_VOID(co_await set_quota(files_.client(), dir.today.ino(), {}));
+    }
+    co_return Result<void>();
+  }
+
+  awaitable<Result<void>> restore_quotas() {
+    const auto gets_quota = [](const Directory& dir) { return dir.changes_quota && dir.then.has_quota(); };
+    if (std::ranges::any_of(plan_.directories, gets_quota))
+      CO_TRY_VOID(co_await prepare_for_quota(dynamic_cast<RingClient&>(files_.client()),
+                                             plan_.directories.front().today.ino()));
+    for (const auto& dir : plan_.directories) {
+      if (!gets_quota(dir)) continue;
+      const auto done = co_await set_quota(files_.client(), dir.today.ino(), dir.then.quota());
+      if (!done) co_return about(dir.path, done.error());
     }
     co_return Result<void>();
   }
@@ -160,7 +175,7 @@ class RollBack {
     auto names = dir.removals;
     counts_.removed += names.size();
     for (const auto& file : dir.copies)
-      if (file.replaces && plan_.is_tight) names.push_back(file.name);
+      if ((file.replaces && plan_.is_tight) || (file.replaces_link && plan_.has_quota)) names.push_back(file.name);
     for (const auto& name : names)
       CO_TRY_VOID(co_await remove_all(files_, {dir.today.ino(), name}, joined(dir.path, name)));
     co_return Result<void>();

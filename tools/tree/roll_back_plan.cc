@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <optional>
+#include <tuple>
 #include <utility>
 
 #include "proto/base/text/printable.h"
@@ -49,6 +51,9 @@ class RollBackPlanner {
     const auto above = in_place_ ? target.directory.ino() : target.place.dir;
     CO_TRY(const auto top, co_await files_.get_attributes(above));
     top_class_ = class_of(top);
+    const auto writable = co_await files_.check_writable(above);
+    if (writable.code() != Errc::read_only) CO_TRY_VOID(writable);
+    if (!writable && in_place_) target.directory.set_read_only(true);
     add({.name = target.place.name,
          .path = target.path,
          .then = std::move(then),
@@ -58,6 +63,7 @@ class RollBackPlanner {
       show_status(fmt::format("{} directories compared", i + 1));
     }
     show_status("");
+    move_charges();
     CO_TRY_VOID(co_await check_room(above));
     co_return std::move(plan_);
   }
@@ -72,15 +78,41 @@ class RollBackPlanner {
     }
   };
 
-  /// Call this once for each name that goes. A file stays counted until its last one does.
-  wire::Amount freed_by(const wire::Attr& attr) {
-    const bool is_last =
-        attr.type() == wire::FILE_DIRECTORY || attr.nlink() == 1 || ++names_gone_[attr.ino()] == attr.nlink();
-    return is_last ? wire::amount_of(used_bytes(attr), 1) : wire::Amount();
+  /// A file of today with several names counts at one of them, and at another when that one goes.
+  struct Linked {
+    wire::Amount amount;
+    std::uint64_t names_left = 0;
+    /// These are the plan's directories that lose the name at which it counts, and that keep one.
+    std::optional<std::size_t> from = {}, to = {};
+  };
+
+  static wire::Amount charge_of(const wire::Attr& attr) { return wire::amount_of(used_bytes(attr), 1); }
+  static bool is_linked(const wire::Attr& attr) { return attr.type() != wire::FILE_DIRECTORY && attr.nlink() > 1; }
+  Linked& linked(const wire::Attr& attr) {
+    return linked_.try_emplace(attr.ino(), Linked{.amount = charge_of(attr), .names_left = attr.nlink()}).first->second;
+  }
+
+  /// Notes that a name goes from `dir`, which is the plan's directory `index` or lies below it. Returns what that
+  /// frees, unless move_charges() accounts for it.
+  wire::Amount freed_by(const wire::Attr& attr, Ino dir, std::size_t index) {
+    if (!is_linked(attr)) return charge_of(attr);
+    auto& file = linked(attr);
+    --file.names_left;
+    if (attr.parent() == dir || (file.names_left == 0 && !file.from)) file.from = index;
+    return {};
+  }
+
+  /// A file whose remaining names lie outside frees nothing for certain, because they may be in the same quota.
+  void move_charges() {
+    for (const auto& [ino, file] : linked_) {
+      if (!file.from || (file.names_left > 0 && !file.to)) continue;
+      balances_[*file.from].removed = balances_[*file.from].removed + file.amount;
+      if (file.to) balances_[*file.to].removed = balances_[*file.to].removed - file.amount;
+    }
   }
 
   void add(Directory dir) {
-    dir.changes_quota = in_place_ && !plan_.directories.empty() && dir.then.quota() != dir.today.quota();
+    dir.changes_quota = !plan_.directories.empty() && dir.then.quota() != dir.today.quota();
     balances_.emplace_back();
     classes_.push_back(dir.today.ino() != 0 ? class_of(dir.today)
                        : classes_.empty()   ? top_class_
@@ -107,8 +139,7 @@ class RollBackPlanner {
         ++entry;
         continue;
       }
-      CO_TRY(const auto freed, co_await check_removal(entry->second, joined(dir.path, entry->first)));
-      balances_[index].removed = balances_[index].removed + freed;
+      CO_TRY_VOID(co_await check_removal(index, entry->second, joined(dir.path, entry->first)));
       dir.removals.push_back(entry->first);
       entry = today.erase(entry);
     }
@@ -133,7 +164,8 @@ class RollBackPlanner {
       wanted.set_flags(dir.today.flags());
       *wanted.mutable_quota() = dir.today.quota();
       CO_TRY(const bool is_same, co_await is_unchanged(std::move(wanted), dir.today));
-      if (makes_directories || !dir.removals.empty() || !dir.copies.empty() || !is_same)
+      const bool changes_mirror = dir.today.read_only() && dir.changes_quota;
+      if (makes_directories || !dir.removals.empty() || !dir.copies.empty() || !is_same || changes_mirror)
         CO_TRY_VOID(check_flags(dir.today, dir.path));
     }
     plan_.directories[index] = std::move(dir);
@@ -163,13 +195,15 @@ class RollBackPlanner {
     if (is_first && then.nlink() > 1) twins_[then.ino()] = stays ? today.ino() : 0;
     if (stays) {
       if (then.nlink() > 1) plan_.links[then.ino()] = today.ino();
+      if (is_linked(today) && (!linked(today).to || today.parent() == dir.today.ino())) linked(today).to = index;
       ++plan_.unchanged;
       co_return Result<void>();
     }
 
     CO_TRY_VOID(check_flags(today, path));
     if (plan_.links.contains(then.ino())) CO_TRY_VOID(check_flags(then, path));
-    const auto freed = file.replaces ? freed_by(today) : wire::Amount();
+    file.replaces_link = file.replaces && is_linked(today);
+    const auto freed = file.replaces ? freed_by(today, dir.today.ino(), index) : wire::Amount();
     balances_[index].replaced = balances_[index].replaced + freed;
     if (is_first)
       for (auto* sum : {&balances_[index], &by_class_[classes_[index]]})
@@ -178,29 +212,32 @@ class RollBackPlanner {
     co_return Result<void>();
   }
 
-  /// Returns what the removal of this file or tree frees.
-  awaitable<Result<wire::Amount>> check_removal(wire::Attr top, std::string top_path) {
-    wire::Amount freed;
-    for (std::vector<std::pair<wire::Attr, std::string>> left{{std::move(top), std::move(top_path)}}; !left.empty();) {
-      const auto [attr, path] = std::move(left.back());
+  /// Notes what the removal of this file or tree from the plan's directory `index` frees.
+  awaitable<Result<void>> check_removal(std::size_t index, wire::Attr top, std::string top_path) {
+    std::vector<std::tuple<Ino, wire::Attr, std::string>> left;
+    left.emplace_back(plan_.directories[index].today.ino(), std::move(top), std::move(top_path));
+    while (!left.empty()) {
+      const auto [dir, attr, path] = std::move(left.back());
       left.pop_back();
       CO_TRY_VOID(check_flags(attr, path));
       if (attr.has_snapshots())
         co_return forbidden(path,
                             "would have to be removed, but has snapshots: remove them first (see chordfs snapshot ls), "
                             "or restore with --to");
-      const auto own = freed_by(attr);
-      for (auto* sum : {&freed, &by_class_[class_of(attr)].removed}) *sum = *sum + own;
+      balances_[index].removed = balances_[index].removed + freed_by(attr, dir, index);
+      auto& of_class = by_class_[class_of(attr)].removed;
+      if (!is_linked(attr) || linked(attr).names_left == 0) of_class = of_class + charge_of(attr);
       if (attr.type() != wire::FILE_DIRECTORY) continue;
       CO_TRY(auto entries, co_await read_entries(files_, attr.ino()));
-      for (auto& [name, below] : entries) left.emplace_back(std::move(below), path_for_messages(path, name));
+      for (auto& [name, below] : entries)
+        left.emplace_back(attr.ino(), std::move(below), path_for_messages(path, name));
     }
-    co_return freed;
+    co_return Result<void>();
   }
 
   awaitable<Result<void>> check_quota(const wire::Attr& dir, const Balance& balance) {
     if (!dir.has_quota() || is_zero(balance.added)) co_return Result<void>();
-    if (!std::exchange(settled_, true)) CO_TRY_VOID(co_await settle_sums(files_.client()));
+    if (!std::exchange(plan_.has_quota, true)) CO_TRY_VOID(co_await settle_sums(files_.client()));
     CO_TRY(const auto used, co_await read_sum(files_.client(), dir.ino()));
     const auto peak = used.sum() - balance.removed + balance.added;
     const auto& limit = dir.quota();
@@ -263,8 +300,8 @@ class RollBackPlanner {
   ClassNumber top_class_ = kDefaultClass;
   std::map<ClassNumber, Balance> by_class_;
   std::map<Ino, Ino> twins_;  ///< These files of the snapshot have several names. 0: the first one is copied.
-  std::map<Ino, std::uint64_t> names_gone_;
-  bool in_place_ = false, resumes_ = false, settled_ = false;
+  std::map<Ino, Linked> linked_;
+  bool in_place_ = false, resumes_ = false;
 };
 
 }  // namespace

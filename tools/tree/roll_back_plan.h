@@ -26,6 +26,7 @@ struct RollBackPlan {
     std::string name;
     wire::Attr then;
     bool replaces = false;
+    bool replaces_link = false;  ///< The file of today has further names.
   };
   struct Directory {
     std::size_t parent = 0;  ///< This is an earlier place in `directories`, except for the first.
@@ -42,6 +43,8 @@ struct RollBackPlan {
   std::map<Ino, Ino> links;
   /// A quota has no room for a file beside the one that it replaces, so these go first.
   bool is_tight = false;
+  /// A quota limits the copying. Replaced hard links then go first, because their charge moves from name to name.
+  bool has_quota = false;
   std::uint64_t unchanged = 0;
 };
 

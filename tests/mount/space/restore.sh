@@ -55,6 +55,20 @@ chordfs quota rm out
 chordfs restore out/result
 is "its size" "$(stat -c %s out/result)" 307200
 
+step "files do not come back into a directory that is open to more users"
+mkdir -m 700 private
+mkdir private/below
+touch private/below/secret
+sync private/below/secret
+rm -r private
+mkdir -m 755 private private/below
+fails_saying 'private: .*open to more users' chordfs restore -r private
+fails_saying 'private: .*open to more users' chordfs restore private/below/secret
+is "what is back" "$(names private)" below
+chmod 700 private
+chordfs restore -r private
+is "what is back" "$(names private)" "below below/secret"
+
 step "a snapshot is restored within a quota that has no room for two versions, with the quotas below it"
 mkdir -p home/alice
 head -c 600k /dev/urandom | tee "$work/db" >home/db
@@ -67,6 +81,8 @@ rm -r home/alice
 chordfs snapshot restore home good
 cmp "$work/db" home/db
 is "the quotas" "$(chordfs quota ls home --json | field "[q['files_max'] for q in j['quotas']]")" "[None, 50]"
+chordfs snapshot restore home good --to copy
+is "the quotas of a copy" "$(chordfs quota ls copy --json | field "[q['files_max'] for q in j['quotas']]")" "[50]"
 
 step "what could not be finished is not begun"
 is_refused() {
@@ -147,6 +163,19 @@ chordfs snapshot across good >/dev/null
 rm across/second/file
 chordfs snapshot restore across good
 is "the names of the file" "$(stat -c %h across/second/file)" 2
+
+step "a replaced file does not move its charge into the quota that has its second name"
+mkdir -p charged/team
+chordfs quota set charged/team --size 1M
+head -c 600k /dev/urandom >charged/shared
+ln charged/{,team/}shared
+head -c 450k /dev/urandom >charged/team/own
+chordfs snapshot charged good >/dev/null
+echo more | tee -a charged/shared charged/team/own >/dev/null
+sync charged/shared charged/team/own
+chordfs snapshot restore charged good
+cmp charged/{,.snapshots/good/}team/own
+is "the names of the file" "$(stat -c %h charged/team/shared)" 2
 
 step "nobody covers .snapshots"
 mkdir -p home/other/good
