@@ -51,6 +51,7 @@ awaitable<Result<Undrained>> drain_mounts(RingClient& client, std::function<void
   CO_TRY(auto left, co_await other_sessions(client));
   // A session that has expired in its absence may come back as a new one, with its dirty data.
   std::map<std::uint64_t, std::string> absent;
+  std::set<std::string> old;
   const auto number = runtime.random() | 1U;
   const auto begun = runtime.now();
   for (bool are_old_flushed = false;; co_await runtime.sleep(kDrainLookEvery)) {
@@ -67,12 +68,13 @@ awaitable<Result<Undrained>> drain_mounts(RingClient& client, std::function<void
         undrained.silent.push_back(expired->second);
         co_return Result<void>();
       }
+      const auto name = name_of_session(sessions[i], state);
       if (!state.session_open() || state.drain() == wire::QueryAnswer::DRAINED || (is_old && are_old_flushed)) {
+        if (state.session_open() && is_old) old.insert(name);
         left.erase(sessions[i]);
         co_return Result<void>();
       }
       has_old = has_old || is_old;
-      const auto name = name_of_session(sessions[i], state);
       (state.session_silent() ? undrained.silent : undrained.busy).push_back(name);
       if (state.session_absent())
         absent[sessions[i]] = name;
@@ -83,6 +85,7 @@ awaitable<Result<Undrained>> drain_mounts(RingClient& client, std::function<void
     CO_TRY_VOID(co_await at_once(runtime, sessions.size(), kSessionsAskedAtOnce, ask));
     std::ranges::sort(undrained.silent);
     std::ranges::sort(undrained.busy);
+    undrained.old.assign(old.begin(), old.end());
     if (undrained.busy.empty() || runtime.now() >= begun + kMountsDrainWithin) co_return undrained;
     on_waiting(undrained);
     are_old_flushed = false;

@@ -13,6 +13,7 @@ namespace chordfs::mirror {
 /// Sessions are known by their names, such as HOST:DIRECTORY.
 struct Undrained {
   std::vector<std::string> silent, busy;
+  std::vector<std::string> old;  ///< These, or their nodes, are older than 0.5. They have flushed all but mapped pages.
 };
 
 /// Returns the sessions that have not confirmed. `on_waiting` hears of them while it waits.

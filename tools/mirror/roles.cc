@@ -184,6 +184,8 @@ awaitable<Result<std::vector<std::string>>> demote(Site& site, Ino dir, std::str
   auto unflushed = mounts.silent;
   unflushed.insert(unflushed.end(), mounts.busy.begin(), mounts.busy.end());
   if (!unflushed.empty() && force == Force::no) co_return not_drained(mounts);
+  // These can never confirm, so they do not stop the command. But the promotion must not call the state final.
+  for (const auto& name : mounts.old) unflushed.push_back(name + " (only mapped pages)");
   CO_TRY_VOID(co_await edit_settings(site.client, [&](wire::RingSettings& settings) -> Result<void> {
     auto* mirror = mutable_mirror(settings, dir);
     if (mirror == nullptr || mirror->state() > wire::Mirror::DEMOTED ||

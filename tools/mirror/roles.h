@@ -15,7 +15,7 @@ enum class Force : bool { no, yes };
 /// Makes the directory read-only, and leaves it in the state `demoting` unless it is demoted.
 awaitable<Result<void>> begin_demotion(Site& site, Ino dir, std::string path, Command command);
 /// Returns when all mounts have written back their changes and refuse further ones. With force it goes on without those
-/// that do not confirm that, and returns their names.
+/// that do not confirm that, and returns their names. It also names those that are too old to write back mapped pages.
 awaitable<Result<std::vector<std::string>>> demote(Site& site, Ino dir, std::string path, Force force,
                                                    std::function<void(const Undrained&)> on_waiting);
 

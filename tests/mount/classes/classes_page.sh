@@ -26,6 +26,8 @@ for file in projects/{new,old} archive/{1,2}; do head -c 6M /dev/urandom >"$work
 touch -d '40 days ago' "$work/tree/projects/old"
 mount_ring dht a
 cp -a "$work/tree"/* "$(at dht)"
+bin=$new chordfs mirror demote /archive --force | contains "(only mapped pages)" || fail "the old mount is not named"
+bin=$new chordfs mirror promote /archive --force
 unmount_ring dht
 chordfs snapshot /archive released
 token=$(chordfs invite mirror /projects --json | field "j['token']")
