@@ -29,12 +29,14 @@ class FileSync {
   awaitable<Result<void>> update(const Opened& copy);
   /// Returns the next extents to write and holes to punch, and moves `offset_` past them.
   awaitable<Result<std::vector<wire::Extent>>> next_segment();
+  awaitable<Result<void>> force_extents(const Opened& copy);
   awaitable<Result<void>> write_segment(const Opened& copy, std::vector<wire::Extent> runs);
 
   Parts parts_;
   MapCursor older_, newer_;
   const std::uint64_t size_;
   std::uint64_t offset_ = 0;
+  std::uint64_t first_hole_ = UINT64_MAX;  ///< This is its offset in the newer version, once `offset_` has passed it.
 };
 
 }  // namespace chordfs::mirror
