@@ -21,11 +21,6 @@ constexpr std::size_t kComparedAtOnce = 16, kArcsAskedAtOnce = 64;
 
 using Kind = Difference::Kind;
 
-/// A file that was only defragmented or delegated has another version, and the same ctime.
-bool has_plainly_changed(const wire::Attr& older, const wire::Attr& newer) {
-  return older.ino() != newer.ino() || older.ctime() != newer.ctime() || !differing_attributes(older, newer).empty();
-}
-
 class TreeDiff {
  public:
   TreeDiff(Client& client, DiffOptions options)
@@ -85,10 +80,16 @@ class TreeDiff {
       next_level_.push_back({path, is_directory(older) ? older.ino() : 0, newer.ino()});
   }
 
+  /// A file that was only defragmented or delegated has another version, and the same ctime.
+  bool has_plainly_changed(const wire::Attr& older, const wire::Attr& newer) const {
+    if (older.ino() != newer.ino() || !differing_attributes(older, newer).empty()) return true;
+    return older.ctime() != newer.ctime() && (!options_.ignores_ctime || newer.nlink() > older.nlink());
+  }
+
   /// `older` is empty if the name is new.
   void note(const std::string& path, const wire::Attr& older, const wire::Attr& newer) {
     const bool differs = has_plainly_changed(older, newer);
-    if (differs || is_untouched(older, newer) || is_directory(newer))
+    if (differs || is_untouched(older, newer) || (is_directory(newer) && older.ctime() == newer.ctime()))
       list(path, older, newer, differs);
     else
       doubtful_.push_back({path, older, newer});

@@ -36,6 +36,8 @@ struct DiffOptions {
   /// renamed directory is listed only if it differs, under its new path.
   bool renames = false;
   bool walks = false;  ///< The index is not used.
+  /// An inode whose ctime has moved is listed only if it differs, or has gained names.
+  bool ignores_ctime = false;
   /// If more names than this have changed, the tree is walked.
   std::size_t names_max = SIZE_MAX;
   /// The comparison may end once it has found so many differences. This does not go with `renames` or `links`.

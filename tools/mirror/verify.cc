@@ -25,7 +25,7 @@ class Comparison {
         report_(std::move(report)),
         copy_(client, mirror.dir(), mirror.base().cut()),
         original_(source, mirror.source().dir(), mirror.committed().snapshot().cut(), transfer.meter()),
-        walk_(copy_, original_, transfer, mirror.dir()),
+        walk_(copy_, original_, transfer, {.copy = mirror.dir(), .source = mirror.source().dir()}),
         checks_links_(!has_broken_source(mirror)) {}
 
   awaitable<Result<void>> run() {

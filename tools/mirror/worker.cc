@@ -345,12 +345,14 @@ awaitable<Result<wire::Snapshot>> Worker::take_local_snapshot(std::string stem) 
 }
 
 awaitable<Result<void>> Worker::sync_and_commit(SyncTask task, std::string stem, Commit commit) {
-  CO_TRY(const auto synced, co_await sync_tree(task, transfer_));
+  CO_TRY(auto synced, co_await sync_tree(task, transfer_));
   // What was read before and after a recovery does not fit together.
   CO_TRY(const auto epoch, co_await recovery_epoch(task.source));
   if (epoch_of_cut(std::max(task.older.cut(), task.newer.cut())) < epoch) co_return recovered_meanwhile();
   CO_TRY(const auto taken, co_await take_local_snapshot(std::move(stem)));
   if (epoch_of_cut(taken.cut()) != epoch_of_cut(task.copy.cut())) co_return recovered_meanwhile();
+  // Broken names would pass for foreign changes, and stop a forced promotion.
+  if (record_.sound_epoch() < epoch_of_cut(taken.cut())) synced.names.reset();
   CO_TRY(const auto foreign, co_await find_foreign_change(client_, task.copy, taken, synced.names));
   const auto unchanged = foreign.empty() ? taken.id() : 0;
   CO_TRY_VOID(co_await remove_uncommitted(unchanged));

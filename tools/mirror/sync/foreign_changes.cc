@@ -70,16 +70,14 @@ awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapsho
 }
 
 awaitable<Result<bool>> has_changed_since(Client& client, wire::Snapshot snapshot) {
-  CO_TRY(const auto changes,
-         co_await diff_trees(
-             client, {.dir = snapshot.dir(), .older = snapshot.cut(), .names_max = kMirrorChangesMax, .enough = 2}));
-  if (changes.size() != 1 || changes.front().path != ".") co_return !changes.empty();
-  // A rename of the directory itself moves its ctime.
-  TreeView then(client, snapshot.dir(), snapshot.cut()), now(client, snapshot.dir(), 0);
-  CO_TRY(const auto older, co_await then.top());
-  CO_TRY(const auto newer, co_await now.top());
-  CO_TRY(const bool is_equal, co_await are_equal({then, older}, {now, newer}));
-  co_return !is_equal;
+  // A new name outside counts, because a round must learn from its base that it may not change the file in place.
+  const DiffOptions options{.dir = snapshot.dir(),
+                            .older = snapshot.cut(),
+                            .ignores_ctime = true,
+                            .names_max = kMirrorChangesMax,
+                            .enough = 1};
+  CO_TRY(const auto changes, co_await diff_trees(client, options));
+  co_return !changes.empty();
 }
 
 }  // namespace chordfs::mirror

@@ -10,7 +10,7 @@ namespace chordfs::mirror {
 /// Returns a path that differs between the two snapshots although the sync has not touched it, or nothing.
 awaitable<Result<std::string>> find_foreign_change(Client& client, wire::Snapshot before, wire::Snapshot after,
                                                    const SyncedNames& synced);
-/// Returns true if the directory differs from its snapshot by more than its own name.
+/// Returns true if the directory differs from its snapshot by more than change times.
 awaitable<Result<bool>> has_changed_since(Client& client, wire::Snapshot snapshot);
 
 }  // namespace chordfs::mirror

@@ -64,11 +64,7 @@ class TreeSync {
     CO_TRY_VOID(co_await files_.sync_all());
     // What was read counts only if the snapshots are still there.
     for (auto* view : {&older_, &newer_, &copy_}) CO_TRY_VOID(co_await view->top());
-    Synced synced{.names = {}, .has_broken_names = has_broken_names_, .has_skipped = has_skipped_};
-    if (!wanted_) co_return synced;
-    synced.names.emplace();
-    for (auto& [path, names] : *wanted_) synced.names->emplace(path, std::move(names.hashes));
-    co_return synced;
+    co_return Synced{.names = std::move(synced_), .has_broken_names = has_broken_names_, .has_skipped = has_skipped_};
   }
 
  private:
@@ -155,7 +151,10 @@ class TreeSync {
     CO_TRY(const bool is_broken, co_await is_broken_in(newer_, dir.newer, pair.name, pair.right));
     has_broken_names_ = has_broken_names_ || is_broken;
     inode.is_detached = dir.is_detached || is_broken;
-    if (inode.is_detached) co_return co_await replace(place, pair, std::move(inode));
+    if (inode.is_detached) {
+      note_synced(dir, pair);
+      co_return co_await replace(place, pair, std::move(inode));
+    }
     CO_TRY(const bool was_broken, co_await is_broken_in(older_, dir.older, pair.name, pair.left));
     CO_TRY(const bool was_skipped, pair.name == kSnapshotsName ? co_await lacks_copy(dir, pair) : Result<bool>(false));
     // A full copy keeps the directories, with their snapshots.
@@ -168,11 +167,8 @@ class TreeSync {
       stays = !is_shared;
     }
     if (stays) inode.older = pair.left;
-    if (stays && is_unchanged(inode)) {
-      forget_name(pair.path);
-      co_return Result<void>();
-    }
-    transfer_.count_inode();
+    if (stays && is_unchanged(inode)) co_return Result<void>();
+    note_synced(dir, pair);
     if (!stays && pair.left.ino() != 0) CO_TRY_VOID(co_await vacate(place, pair.left));
     if (pair.right.ino() == 0) co_return Result<void>();
 
@@ -222,7 +218,6 @@ class TreeSync {
   }
 
   awaitable<Result<void>> replace(const Place& place, const Pair& pair, Inode inode) {
-    transfer_.count_inode();
     if (pair.left.ino() != 0) CO_TRY_VOID(co_await vacate(place, pair.left));
     if (pair.right.ino() == 0) co_return Result<void>();
     CO_TRY(inode.copy, co_await look_up(files_, place));
@@ -230,11 +225,13 @@ class TreeSync {
     co_return co_await sync_inode(pair.path, inode);
   }
 
-  /// The index may list files that are unchanged. A foreign change of these must not pass for the round's own.
-  void forget_name(const std::string& path) {
-    if (!wanted_) return;
-    const auto [dir, name] = split_last(path);
-    if (const auto names = wanted_->find(dir); names != wanted_->end()) names->second.hashes.erase(name_hash(name));
+  /// A change of any other name is foreign. New directories are not checked for that.
+  void note_synced(const Inode& dir, const Pair& pair) {
+    transfer_.count_inode();
+    if (!synced_ || dir.is_fresh) return;
+    (*synced_)[split_last(pair.path).first].insert(name_hash(pair.name));
+    // Directories come on top of the changed names.
+    if (++synced_count_ > 2 * kMirrorChangesMax) synced_.reset();
   }
 
   /// A file that has only been renamed or linked stays readable throughout.
@@ -283,6 +280,7 @@ class TreeSync {
       CO_TRY(names, co_await older_.names_of(inode.newer.ino(), kLinksMax));
     }
     for (const auto& name : names) {
+      if (walk_.leaves_out(name.path)) continue;
       const auto copy = co_await old_copy_at(name.path);
       if (copy.code() == Errc::corrupt && may_have_skipped(name.path)) continue;
       CO_TRY_VOID(copy);
@@ -481,7 +479,7 @@ class TreeSync {
   TreeView older_ = is_incremental_ ? TreeView(task_.source, task_.older.dir(), task_.older.cut(), transfer_.meter())
                                     : TreeView(files_.client(), task_.copy.dir(), task_.copy.cut());
   TreeView newer_{task_.source, task_.newer.dir(), task_.newer.cut(), transfer_.meter()};
-  TreeWalk walk_{older_, newer_, transfer_, task_.copy.dir()};
+  TreeWalk walk_{older_, newer_, transfer_, {.copy = task_.copy.dir(), .source = task_.newer.dir()}};
   Staging staging_{files_,
                    transfer_,
                    {task_.copy.dir(), fmt::format(".chordfs-mirror-{:016x}", task_.copy.id())},
@@ -495,6 +493,8 @@ class TreeSync {
   std::map<Ino, Inode> closed_;  ///< Nobody can read these files until all names and directories are right.
   /// By the path of their directory. Nothing: all names are compared.
   std::optional<std::map<std::string, TreeWalk::Selection>> wanted_;
+  SyncedNames synced_{std::in_place};
+  std::size_t synced_count_ = 0;
 };
 
 }  // namespace

@@ -27,7 +27,7 @@ struct SyncTask {
   bool walks = false;   ///< The source's index of changes is not used.
 };
 
-/// The hashes of the names that have changed or lead to a change, by the path of their directory. Nothing: all.
+/// The hashes of the names that a sync may have changed, by the path of their directory. Nothing: they are too many.
 using SyncedNames = std::optional<std::map<std::string, std::set<std::uint64_t>>>;
 struct Synced {
   SyncedNames names;

@@ -22,6 +22,11 @@ bool lies_above(const wire::Attr& attr, const TreeWalk::Pair& dir) {
 }
 }  // namespace
 
+bool TreeWalk::leaves_out(std::string_view path) const {
+  const auto first = path.substr(0, path.find('/'));
+  return first == kSnapshotsName || (has_root_ && first == kRemovedName);
+}
+
 awaitable<Result<void>> TreeWalk::for_each_name(const Pair& dir, const Selection* only, Visit visit) {
   const TreeView::Entries none;
   for (std::uint64_t after = 0; after != UINT64_MAX;) {
@@ -45,8 +50,7 @@ awaitable<Result<void>> TreeWalk::for_each_name(const Pair& dir, const Selection
     for (auto* page : {&left, &right})
       std::erase_if(page->entries, [&](const auto& entry) {
         const auto& name = entry.first;
-        return cookie_of(name_hash(name)) > after ||
-               (dir.path.empty() && (name == kSnapshotsName || (is_root_ && name == kRemovedName)));
+        return cookie_of(name_hash(name)) > after || (dir.path.empty() && leaves_out(name));
       });
     const auto& passed = only != nullptr ? only->passed : none;
     CO_TRY_VOID(co_await visit_page(dir, std::move(left.entries), std::move(right.entries), passed, visit));
@@ -65,7 +69,8 @@ awaitable<Result<void>> TreeWalk::visit_page(const Pair& dir, TreeView::Entries 
     list.push_back({name, path_below(dir.path, name), std::move(left[name]), std::move(attr), false, &dir});
   }
   for (const auto& [name, attr] : passed)
-    directories.push_back({name, path_below(dir.path, name), attr, attr, true, &dir});
+    if (auto path = path_below(dir.path, name); !leaves_out(path))
+      directories.push_back({name, std::move(path), attr, attr, true, &dir});
   left.clear();
   right.clear();
   const auto visit_one = [&](const Pair& pair) -> awaitable<Result<void>> {

@@ -34,9 +34,16 @@ class TreeWalk {
   };
   using Visit = std::function<awaitable<Result<void>>(const Pair&)>;
 
-  /// `copy` is the mirror's directory in the secondary.
-  TreeWalk(TreeView& left, TreeView& right, Transfer& transfer, std::uint64_t copy)
-      : left_(left), right_(right), transfer_(transfer), is_root_(copy == kRootIno) {}
+  /// These are the mirror's directories in the two rings.
+  struct Tops {
+    std::uint64_t copy = 0, source = 0;
+  };
+  TreeWalk(TreeView& left, TreeView& right, Transfer& transfer, Tops tops)
+      : left_(left), right_(right), transfer_(transfer), has_root_(tops.copy == kRootIno || tops.source == kRootIno) {}
+
+  /// Returns true if the path is no part of the mirror. That is the same in both directions, so that the snapshots of
+  /// a failback are equal.
+  bool leaves_out(std::string_view path) const;
 
   /// Visits the names of a directory, or only the selected ones. A visit calls this again to go deeper, if the
   /// right side is a directory. The first error gets its path, and aborts the Transfer.
@@ -51,7 +58,7 @@ class TreeWalk {
   TreeView &left_, &right_;
   Runtime& runtime_ = left_.client().runtime();
   Transfer& transfer_;
-  const bool is_root_;
+  const bool has_root_;
   Semaphore files_{kFilesAtOnce};
   /// A directory takes what is free of these without waiting, because its parent waits for it.
   std::size_t spare_tasks_ = kDirectoriesAtOnce;
