@@ -4,6 +4,7 @@
 #include "proto/client/whole_ring.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/snapshots/tree_diff.h"
+#include "proto/wire/epochs.h"
 #include "proto/wire/posix/names.h"
 #include "tests/sim/scenario_test.h"
 #include "tests/sim/two_mounts.h"
@@ -47,6 +48,23 @@ TEST_P(PartialAnswers, TreesAreWalkedUntilTheRingIsVerified) {
 
     EXPECT_TRUE(co_await note_verify(client, 0, true));
     EXPECT_TRUE(co_await list_changed_names(client, diff_));
+  });
+}
+
+TEST_P(PartialAnswers, ARecoveryByVersion04BeginsAnEpochOnceItIsNoted) {
+  near_->run([&](FileSystem& files) -> awaitable<void> {
+    auto& client = client_of(files);
+    EXPECT_EQ((co_await recovery_epoch(client)).value(), 0U);
+    EXPECT_TRUE(co_await change_settings(client, [](wire::RingSettings& settings) {
+      settings.set_older_recoveries(1);
+      return Result<void>();
+    }));
+    EXPECT_EQ((co_await recovery_epoch(client)).value(), 1U);
+    EXPECT_EQ((co_await list_changed_names(client, diff_)).code(), Errc::not_supported);
+
+    const auto later = (co_await take_snapshot(client, kRootIno, "later")).value();
+    EXPECT_EQ(epoch_of_cut(later.cut()), 1U);
+    EXPECT_EQ((co_await recovery_epoch(client)).value(), 1U);
   });
 }
 
