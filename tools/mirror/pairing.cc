@@ -99,7 +99,10 @@ class NewSecondary {
       });
       return {};
     }));
-    co_return Added{.record = mirror_, .is_new = true, .diverged = diverged_, .closed_above = closed_above};
+    Added added{.record = mirror_, .is_new = true, .diverged = diverged_, .closed_above = closed_above};
+    const auto* common = find_hold(of_source_, mirror_.committed().snapshot().id());
+    if (common != nullptr && !is_held_for(mirror_, *common)) added.orphaned_hold = common->snapshot().name();
+    co_return added;
   }
 
  private:
@@ -140,7 +143,9 @@ class NewSecondary {
       if (hold.snapshot().dir() != source_dir || !is_newer_base(local)) continue;
       CO_TRY(const bool is_common, co_await still_exists(client_, local));
       if (!is_common) continue;
-      continue_from(local, hold.snapshot(), hold.former().at());
+      // Then `local` has an entry that the source's snapshot lacks, and a full copy keeps that as diverged.
+      const bool are_unequal = source_former_ != nullptr && source_former_->has_skipped();
+      if (!are_unequal) continue_from(local, hold.snapshot(), hold.former().at());
       mirror_.set_failback(hold.snapshot().id());
       if (const auto* own = find_hold(own_, local.id())) mirror_.set_failback_owner(own->owner());
     }
@@ -217,7 +222,13 @@ awaitable<Result<void>> check_target(Site& site, Ino dir, bool is_parent) {
   CO_TRY_VOID(co_await require_feature(site.client, feature::kMirrors));
   CO_TRY(const auto settings, co_await read_settings(site.client));
   CO_TRY_VOID(co_await check_not_nested(site.client, settings, dir, is_parent));
-  if (is_parent || find_mirror(settings, dir) != nullptr) co_return Result<void>();
+  if (is_parent || state_of(settings, dir) == State::secondary) co_return Result<void>();
+  CO_TRY(const auto snapshots, co_await list_snapshots(site.client, dir));
+  if (std::ranges::any_of(snapshots, [](const wire::Snapshot& one) { return one.name() == kLatestName; }))
+    co_return Error{Errc::exists,
+                    "it has a snapshot named latest, and in a mirror that name stands for the last commit: remove the "
+                    "snapshot. To keep its files, run chordfs snapshot restore with --to first"};
+  if (find_mirror(settings, dir) != nullptr) co_return Result<void>();
   CO_TRY(const bool is_unused, co_await is_empty(site.client, dir, 0));
   if (is_unused) co_return Result<void>();
   co_return Error{Errc::not_empty,

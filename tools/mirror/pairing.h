@@ -35,6 +35,8 @@ struct Added {
   std::string diverged = {};  ///< There was no common snapshot, so this one keeps what the directory had.
   /// This directory above the source keeps users out, and none does so here. A mirror without a commit begins paused.
   std::string closed_above = {};
+  /// The source holds the common snapshot, of this name, for a secret that is lost. No round can release it.
+  std::string orphaned_hold = {};
 };
 /// The directory must be empty, or be demoted and have been paired with the source before. If it mirrors that source
 /// already, it gets the new options.

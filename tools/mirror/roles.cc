@@ -56,6 +56,10 @@ awaitable<Result<void>> end_secondary(Site& site, Ino dir, Command command, cons
       return {Errc::session_closed, "another process has taken over the mirror: see chordfs mirror status"};
     if (mirror->state() == wire::Mirror::PROMOTING) return {};
     if (command == Command::promote) TRY_VOID(check_verdict(*mirror));
+    if (command == Command::promote && mirror->has_skipped())
+      return {Errc::not_permitted,
+              "an entry named .snapshots is not copied, because its directory has snapshots here: remove these (see "
+              "chordfs snapshot ls), and run the command again"};
     // The failback would take the two snapshots for equal.
     if (command != Command::rm && mirror->committed().has_snapshot() && check_verdict(*mirror) &&
         !has_broken_source(*mirror) && find_hold(settings, mirror->base().id()) == nullptr) {

@@ -7,6 +7,15 @@
 
 small_disks 300 b1
 start_sites 2 1
+mkdir -p "$a/.chordfs-removed/aside/below"
+chordfs mirror add /whole --from "$via_a" "$(token_for /)"
+chordfs mirror sync /whole
+touch "$a/.chordfs-removed/aside/below/file"
+chordfs mirror sync /whole
+chordfs mirror verify /whole
+is "the copy of a root that has only set-aside directories" "$(ls -A "$b/whole")" ''
+chordfs mirror rm /whole
+
 mkdir -p "$a/data/below" "$a/other" "$a/gone" "$b/used"
 echo first >"$a/data/file"
 echo mine >"$b/used/file"
@@ -61,6 +70,37 @@ is "the files that were passed over" "$(cat "$b/shared/.snapshots/latest"/{home/
 is "the names of the linked file" "$(stat -c %h "$b/shared/.snapshots/latest/linked")" 3
 chordfs mirror rm /shared
 step "a round passes over the name of a secondary's own snapshots, and a restore does not begin on a mirror"
+
+mkdir -p "$a/turned"/{below,home/ann}
+python3 -c 'import os, sys
+file = os.open(sys.argv[1], os.O_CREAT | os.O_WRONLY)
+os.pwrite(file, b"x" * 50, 1 << 20)
+os.fsync(file)
+os.pwrite(file, b"y" * 50, 4000)' "$a/turned/sparse"
+site_a chordfs quota set /turned --size 1M
+site_a chordfs snapshot /turned latest
+site_a chordfs snapshot /turned/home unlimited
+site_a chordfs quota set /turned/home/ann --size 1M
+add_mirror /turned
+chordfs mirror sync /turned
+chordfs snapshot /turned/below mine
+mkdir "$a/turned/below/.snapshots"
+echo precious >"$a/turned/below/.snapshots/file"
+site_a chordfs mirror demote /turned
+fails_saying 'is a mirror' site_a chordfs snapshot restore /turned/home unlimited
+fails_saying 'named .snapshots is not copied' chordfs mirror promote /turned
+chordfs mirror promote /turned --force | contains 'lacks.*named .snapshots' || fail "the promotion does not say what is missing"
+used() { chordfs du "$1" --json | field "j['bytes']"; }
+is "the bytes that a small sparse file counts" "$(used /turned/sparse)" "$(site_a used /turned/sparse)"
+fail_back() { site_a eval "$(chordfs invite mirror /turned 2>/dev/null)"; }
+fails_saying 'snapshot named latest' fail_back
+site_a chordfs snapshot rm /turned latest
+fail_back
+site_a chordfs mirror sync /turned
+site_a chordfs mirror verify /turned
+is "the entry that was not copied" "$(cat "$a"/turned/.snapshots/diverged-*/below/.snapshots/file)" precious
+site_a chordfs mirror rm /turned
+step "a switch-over loses neither an entry that was passed over, nor a snapshot named latest"
 
 add_mirror /gone
 rmdir "$a/gone"
@@ -119,42 +159,61 @@ wait_until "the round goes on" 120 chordfs mirror sync /copies/data
 same_tree "$a/renamed" "$b/copies/data"
 step "a full secondary keeps its last commit"
 
-mkdir "$b/former"
-echo sooner >"$b/former/late"
+mkdir -p "$b/former" "$b/walked/below"
 echo shared >"$b/outside"
 ln "$b/outside" "$b/former/linked"
-site_a eval "$(chordfs invite mirror /former 2>/dev/null)"
-site_a chordfs mirror sync /former
-site_a chordfs mirror promote /former --force
+ln "$b/outside" "$b/outside-too"
+for dir in former walked; do
+  echo sooner >"$b/$dir/late"
+  site_a eval "$(chordfs invite mirror /$dir 2>/dev/null)"
+  site_a chordfs mirror sync /$dir
+  site_a chordfs mirror promote /$dir --force
+done
 mount_ring late b1
 python3 -c 'import mmap, os, pathlib, signal, sys
-with open(sys.argv[1], "r+b") as file:
-    pages = mmap.mmap(file.fileno(), 0)
-pages[:6] = b"strays"
+maps = [mmap.mmap(os.open(f"{sys.argv[1]}/{name}/late", os.O_RDWR), 0) for name in ("former", "walked")]
+for pages in maps:
+    pages[:6] = b"strays"
 os.kill(int(sys.argv[3]), signal.SIGSTOP)
 pathlib.Path(sys.argv[2]).touch()
-signal.pause()' "$(at late)/former/late" "$work/is-dirty" "$(server_of late)" &
+signal.pause()' "$(at late)" "$work/is-dirty" "$(server_of late)" &
 writer=$!
 background+=("$writer")
 wait_until "the mount is frozen with a dirty page" 60 test -e "$work/is-dirty"
-chordfs mirror demote /former --force
-add_mirror /former
+for dir in former walked; do
+  chordfs mirror demote /$dir --force
+  add_mirror /$dir
+done
+# Rounds walk the tree after they have passed over an entry.
+chordfs snapshot /walked/below mine
+mkdir "$a/walked/below/.snapshots"
+chordfs mirror sync /walked
+rm "$b/outside-too"
+chordfs mirror sync /former
+is "diverged snapshots after an unlink outside" "$(find "$b/former/.snapshots" -maxdepth 1 -name 'diverged-*')" ''
 fails_saying 'mirror' chordfs quota set /former --size 1M
 fails_saying 'Read-only file system' tee "$b/outside" <<<stray
 fails_saying 'Read-only file system' setfattr -n user.stray "$b/outside"
-chordfs mirror set /former --rate 10K
-head -c 2M /dev/urandom >"$a/former/slow"
-chordfs mirror sync /former >"$work/log/slow" 2>&1 &
-wait_until "the round is under way" 60 test -e "$b/former/slow"
+declare -A round
+for dir in former walked; do
+  chordfs mirror set /$dir --rate 10K
+  head -c 2M /dev/urandom >"$a/$dir/slow"
+  chordfs mirror sync /$dir >"$work/log/slow-$dir" 2>&1 &
+  round[$dir]=$!
+  wait_until "the round is under way" 60 test -e "$b/$dir/slow"
+done
 kill -s CONT "$(server_of late)"
 kill "$writer"
 wait "$writer" || true
 unmount_ring late
-chordfs mirror set /former --rate 0
-must_fail "a round with a foreign change" wait $!
-grep 'late was changed here' "$work/log/slow"
-chordfs mirror sync /former
-is "the foreign write" "$(cat "$b"/former/.snapshots/diverged-*/late)" strays
+for dir in former walked; do
+  chordfs mirror set /$dir --rate 0
+  must_fail "a round with a foreign change" wait "${round[$dir]}"
+  grep 'late was changed here' "$work/log/slow-$dir"
+  chordfs mirror sync /$dir
+  is "the foreign write" "$(cat "$b/$dir"/.snapshots/diverged-*/late)" strays
+done
+chordfs mirror rm /walked
 chordfs mirror verify /former
 step "a hard link from outside is read-only too; a late write during a round is kept, and not committed"
 

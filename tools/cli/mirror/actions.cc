@@ -125,6 +125,8 @@ Result<void> print_doubts(const mirror::Ended& ended) {
     fmt::print("the snapshot {} may have files that a recovery has lost\n", printable(kept.name()));
   if (ended.record.is_recovered())
     fmt::print("this ring was recovered after that commit, so files may be missing or older\n");
+  if (ended.record.has_skipped())
+    fmt::print("it lacks the primary's entries named .snapshots in directories that had snapshots here\n");
   if (const auto count = ended.record.verdict().differences(); count > 0)
     fmt::print("chordfs mirror verify had found {} difference{} from the primary\n", count, count == 1 ? "" : "s");
   if (!ended.keys && ended.holds)
@@ -166,6 +168,9 @@ awaitable<Result<void>> mirror_add(mirror::Site& site, const MirrorAsked& asked)
     fmt::print(
         "it continues from the common snapshot of {}; later changes here will be kept in a snapshot diverged-TIME\n",
         moment_text(added.record.committed().at()));
+  if (!added.orphaned_hold.empty())
+    fmt::print("after the first round, remove the snapshot {} at the primary with chordfs mirror release\n",
+               printable(added.orphaned_hold));
   if (!added.diverged.empty())
     fmt::print("there is no common snapshot, so everything is copied. What it has now is kept in the snapshot {}\n",
                added.diverged);
