@@ -90,9 +90,15 @@ awaitable<Result<void>> WriteBehind::write(std::shared_ptr<OpenFile> file, std::
 
 /// The kernel never sends a page again. So it stays dirty here, and the next flush reports it if it cannot be stored.
 awaitable<Result<void>> WriteBehind::end_mapped_write(std::shared_ptr<InodeState> inode) {
-  const auto version = inode->attr.version();
+  auto version = inode->attr.version();
+  const bool was_leased = inode->pages.lease() != 0 || inode->pages.recalled_lease() != 0;
   const auto committed = co_await keep_or_commit(inode, Source::mapping);
-  if (committed.code() == Errc::disk_full) inode->writing.note_refusal(version);
+  if (committed.code() == Errc::disk_full && inode->writing.refused_at() == 0) {
+    // Without a lease, the cached version may predate writes of others that are no conflict.
+    if (!was_leased)
+      if (const auto attr = co_await core_.metadata.get_attr(inode->ino)) version = attr->version();
+    inode->writing.note_refusal(version);
+  }
   REACHED_IF(!committed, "mapped pages stay dirty after a failed commit");
   co_return Result<void>();
 }

@@ -221,6 +221,20 @@ TEST_F(FileWrites, ARefusedPageIsReportedAlthoughLaterOnesAreStored) {
   EXPECT_FALSE(run(files.sync_all()));
 }
 
+TEST_F(FileWrites, APageWithoutSpaceYieldsOnlyToLaterWritesOfOthers) {
+  for (const bool is_later : {false, true}) {
+    ScriptedMount mount;
+    mount.leased.end_lease();
+    if (!is_later) ASSERT_TRUE(mount.run(mount.write_elsewhere(0, "other")));
+    mount.fail("put_block", Errc::disk_full);
+    EXPECT_EQ(mount.write(0, unit, Source::mapping), Errc::ok);
+    if (is_later) ASSERT_TRUE(mount.run(mount.write_elsewhere(0, "other")));
+    mount.heal();
+    std::ignore = mount.fsync();
+    EXPECT_TRUE(mount.stored() == (is_later ? "other" : unit)) << is_later;
+  }
+}
+
 TEST_F(FileWrites, WhoseCommitTimesOutDoNotHideAnotherHostsTruncation) {
   leave_dirty(0, "dirty data");
   revoke_delegation();
