@@ -105,10 +105,16 @@ std::uint64_t list_folder(int top, unsigned folder, std::vector<CachedFile>& fil
   return bytes;
 }
 
-/// Each group gets its share of the free space, which must not be smaller than a block.
+std::filesystem::path parent_of(const std::filesystem::path& directory) {
+  return (directory / "").parent_path().parent_path();
+}
+
+/// Each group gets its share of the free space, which must not be smaller than a block. The directory may not exist
+/// yet.
 std::uint64_t size_of_disk(const std::filesystem::path& path) {
   struct statvfs disk{};
-  return ::statvfs(path.c_str(), &disk) == 0 && disk.f_blocks > 0 ? disk.f_blocks * disk.f_frsize : UINT64_MAX;
+  const bool is_found = ::statvfs(path.c_str(), &disk) == 0 || ::statvfs(parent_of(path).c_str(), &disk) == 0;
+  return is_found && disk.f_blocks > 0 ? disk.f_blocks * disk.f_frsize : UINT64_MAX;
 }
 
 }  // namespace
@@ -151,8 +157,7 @@ Result<Descriptor> CacheDirectory::prepare() {
   auto top = open_private();
   struct stat status{};
   if (top.code() == Errc::io_error && device_) {
-    const bool is_found = ::stat(parent_.c_str(), &status) == 0 ||
-                          ::stat((parent_ / "").parent_path().parent_path().c_str(), &status) == 0;
+    const bool is_found = ::stat(parent_.c_str(), &status) == 0 || ::stat(parent_of(parent_).c_str(), &status) == 0;
     // Otherwise the cache would fill the filesystem below its disk's mount point.
     if (!is_found || status.st_dev != device_)
       return Error{Errc::io_error, fmt::format("the disk of {} is no longer mounted", parent_.string())};

@@ -98,6 +98,9 @@ is "what is written below its mount point" "$(ls -A "$work/disk")" ""
 
 step "a size far above that of the disk"
 mount -t tmpfs -o size=100m none "$work/disk"
+mount_cached 200G
+has_large_block() { read_all && [ -n "$(find "$cache" -type f -size +900k)" ]; }
+wait_until "the mount that creates the directory caches large blocks" 60 has_large_block
 wait_until "the cache holds what fits" 120 stays_local 200G
 unmount_ring m
 umount "$work/disk"
