@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "fuse/fs/cache/block_cache.h"
+#include "fuse/fs/data/put_retry.h"
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
@@ -255,9 +257,17 @@ awaitable<void> Compactor::drop(std::string block) {
 awaitable<Result<std::optional<std::string>>> Compactor::copy_block(Ino ino, ClassNumber storage_class,
                                                                     const wire::Extent& source) {
   auto block = core_.client.new_block(ino, storage_class);
-  CO_TRY(const auto crc, co_await core_.client.copy_block(block, source.block(), 0, source.block_length()));
-  REACHED_IF(crc == source.block_crc(), "nodes copy a block");
-  if (crc == source.block_crc()) co_return std::optional(std::move(block));
+  for (PutRetry retry(core_.client, ino);;) {
+    const auto crc = co_await core_.client.copy_block(block, source.block(), 0, source.block_length());
+    if (crc) {
+      REACHED_IF(*crc == source.block_crc(), "nodes copy a block");
+      if (*crc == source.block_crc()) co_return std::optional(std::move(block));
+      break;
+    }
+    auto next = co_await retry.next(block, storage_class, crc.code());
+    if (!next) co_return crc.error();
+    if (*next != block) core_.tasks.spawn("drop a refused block", drop(std::exchange(block, *std::move(next))));
+  }
   co_await drop(std::move(block));
   co_return std::optional<std::string>();
 }
@@ -268,11 +278,18 @@ awaitable<Result<wire::Extent>> Compactor::pack(Ino ino, ClassNumber storage_cla
   copy.set_block(core_.client.new_block(ino, storage_class));
   copy.set_block_length(static_cast<std::uint32_t>(contents.size()));
   copy.set_block_crc(crc32c(contents.view()));
-  const auto stored = co_await core_.client.put_block(copy.block(), contents, copy.block_crc());
-  if (stored) co_return copy;
-  REACHED("packed block is dropped after a failed put");
-  co_await drop(copy.block());
-  co_return stored.error();
+  auto& block = *copy.mutable_block();
+  for (PutRetry retry(core_.client, ino);;) {
+    const auto stored = co_await core_.client.put_block(block, contents, copy.block_crc());
+    if (stored) co_return copy;
+    auto next = co_await retry.next(block, storage_class, stored.code());
+    if (!next) {
+      REACHED("packed block is dropped after a failed put");
+      co_await drop(block);
+      co_return stored.error();
+    }
+    if (*next != block) core_.tasks.spawn("drop a refused block", drop(std::exchange(block, *std::move(next))));
+  }
 }
 
 awaitable<Result<bool>> Compactor::rewrite(Ino ino, ClassNumber storage_class, Extents extents) {

@@ -49,14 +49,13 @@ class ScriptedClient final : public ForwardingClient {
   }
   awaitable<Result<std::uint32_t>> copy_block(std::string block, std::string from, std::uint32_t offset,
                                               std::uint32_t length) override {
-    return ForwardingClient::copy_block(std::move(block), std::move(from), offset, length - (copies_short ? 1 : 0));
+    CO_TRY_VOID(ask_holders(block));
+    if (copies_short) --length;
+    co_return co_await ForwardingClient::copy_block(std::move(block), std::move(from), offset, length);
   }
   awaitable<Result<void>> put_block(std::string block, Bytes contents, KnownCrc crc) override {
     if (put_takes > 0s) co_await runtime().sleep(put_takes);
-    if (next_holders_error != Errc::ok && (refused_block_.empty() || refused_block_ == block)) {
-      refused_block_ = block;
-      co_return Error{next_holders_error, "injected"};
-    }
+    CO_TRY_VOID(ask_holders(block));
     co_return co_await ForwardingClient::put_block(std::move(block), std::move(contents), crc);
   }
   int placement_cost(std::string_view block) override { return block == refused_block_ ? 1 : 0; }
@@ -85,6 +84,12 @@ class ScriptedClient final : public ForwardingClient {
   Result<void> synced;
 
  private:
+  Result<void> ask_holders(const std::string& block) {
+    if (next_holders_error == Errc::ok || (!refused_block_.empty() && refused_block_ != block)) return {};
+    refused_block_ = block;
+    return Error{next_holders_error, "injected"};
+  }
+
   std::string refused_block_;
 };
 

@@ -149,6 +149,32 @@ TEST(BlockHolders, ThatAreFullOrDownFailNoWriteWhileOthersHaveRoom) {
   }
 }
 
+TEST(BlockHolders, ThatAreFullOrDownFailNoCopyWhileOthersHaveRoom) {
+  for (const auto code : {Errc::disk_full, Errc::unavailable})
+    for (const bool is_packed : {false, true}) {
+      ScriptedMount mount;
+      if (is_packed) mount.source = mount.open(mount.save("large", mount.unit + mount.unit));
+      mount.client.next_holders_error = code;
+      EXPECT_EQ(mount.copy().value_or(0), ScriptedMount::kUnit);
+      mount.expect_contents(mount.unit);
+    }
+}
+
+TEST(BlockHolders, ThatRefuseAtOnceAreAwaitedUntilTheTimeout) {
+  for (const auto timeout : {Duration(10s), kNoTimeout}) {
+    ScriptedMount mount;
+    mount.client.set_timeout(timeout);
+    mount.fail("put_block", Errc::unavailable);
+    const auto copied = mount.start(mount.files.copy(mount.source, 0, mount.handle, 0, ScriptedMount::kUnit));
+    EXPECT_TRUE(mount.run(mount.pause(9s)));
+    EXPECT_EQ(*copied, Errc::cancelled);
+    EXPECT_TRUE(mount.run(mount.pause(3s)));
+    mount.heal();
+    EXPECT_TRUE(mount.run(mount.pause(2s)));
+    EXPECT_EQ(*copied, timeout == kNoTimeout ? Errc::ok : Errc::unavailable);
+  }
+}
+
 TEST_F(FileWrites, AFullCacheOnAFullRingGivesEnospcEvenOnAHardMount) {
   delegate();
   client.set_timeout(kNoTimeout);
