@@ -8,6 +8,7 @@
 #include <ranges>
 #include <tuple>
 
+#include "fuse/fs/data/put_retry.h"
 #include "proto/base/at_end.h"
 #include "proto/base/reached.h"
 #include "proto/rpc/os/io_threads.h"
@@ -464,22 +465,15 @@ bool WriteBehind::has_io_threads() const {
   return IoThreads::count_for(core_.runtime().executor()) >= kIoThreadsForStreamsMin;
 }
 
-/// If the holders of a block are full or down, those of another identifier may not be. A deleted identifier is refused
-/// for good.
 awaitable<Result<void>> WriteBehind::put(const InodeState& inode, Upload& upload) {
-  constexpr int kIdentifiersTried = 8;
-  for (int tried = 1;; ++tried) {
+  for (PutRetry retry(core_.client, inode.ino);;) {
     const auto done = co_await core_.client.put_block(upload.block, upload.contents.join(), upload.crc);
-    const bool is_deleted = done.code() == Errc::stale;
-    if ((!is_deleted && done.code() != Errc::disk_full && done.code() != Errc::unavailable) ||
-        tried == kIdentifiersTried || upload.is_pending || !core_.client.may_name(upload.block))
-      co_return done;
-    auto other = core_.client.new_block(inode.ino, class_of(inode.attr));
-    if (!is_deleted && class_of_block(other) == class_of_block(upload.block) &&
-        core_.client.placement_cost(other) >= core_.client.placement_cost(upload.block))
-      co_return done;
-    REACHED("put tries another identifier");
-    upload.unnamed->push_back(std::exchange(upload.block, std::move(other)));
+    if (done || upload.is_pending) co_return done;
+    // Writers that wait meanwhile must not get ENOSPC for an earlier shortage.
+    if (done.code() == Errc::unavailable) queue_of(class_of_block(upload.block)).disks_full = false;
+    auto next = co_await retry.next(upload.block, class_of(inode.attr), done.code());
+    if (!next) co_return done;
+    if (*next != upload.block) upload.unnamed->push_back(std::exchange(upload.block, *std::move(next)));
   }
 }
 
