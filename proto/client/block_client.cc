@@ -217,9 +217,13 @@ awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted, Rou
 
 awaitable<Result<Reply>> BlockClient::call_put(Request& request, std::size_t bytes) {
   auto& put = *request.header.mutable_put_block();
-  auto route = ranked(route_for(table_in(put), put.block(), bytes), PeerHealth::Transfer::put, bytes);
-  auto reply = co_await call(request, put, std::move(route));
-  // To a program, holders whose disks have failed are an outage and not a read-only filesystem.
+  const auto route = [&] {
+    return ranked(route_for(table_in(put), put.block(), bytes), PeerHealth::Transfer::put, bytes);
+  };
+  auto reply = co_await call(request, put, route());
+  // A refusal that the leader has passed on brings the table, but only a holder says which nodes to avoid.
+  if (reply.code() == Errc::read_only && placement_cost(put.block()) == 0) reply = co_await call(request, put, route());
+  // To a program, holders that are down or whose disks have failed are an outage and not a read-only filesystem.
   if (reply.code() == Errc::read_only) reply.error().code = Errc::unavailable;
   co_return reply;
 }

@@ -452,6 +452,9 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
           break;
         }
         if (reply && guess && asked.node == guess->at && !call.looked_up()) count_guess();
+        // The reply names a block's holders that are down. The caller can choose others, so it is not kept waiting.
+        if (reply && asked.code == Errc::unavailable && !reply->header.full().empty())
+          co_return Error{Errc::read_only, printable(asked.context)};
         co_return answered(std::move(reply));
       case ArcCall::Then::same_node:
         co_await runtime_.sleep(retry_pause(*this, call));

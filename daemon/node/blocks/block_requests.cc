@@ -5,6 +5,7 @@
 
 #include "daemon/node/blocks/adoption.h"
 #include "daemon/node/blocks/block_service.h"
+#include "daemon/node/blocks/other_holders.h"
 #include "daemon/node/shared/delete_blocks.h"
 #include "proto/base/reached.h"
 #include "proto/cluster/safety.h"
@@ -46,6 +47,13 @@ void describe(BlockStore::Listed stored, wire::BucketsReply::Block& listed) {
 /// These refusals bring the table, with which the writer chooses another bucket.
 bool needs_other_holders(Errc code) {
   return code == Errc::disk_full || code == Errc::read_only;
+}
+
+/// Asks the writer to avoid these nodes for blocks of the table's class.
+Reply avoiding(Reply reply, const std::vector<wire::Peer>& nodes, TableId id) {
+  reply.header.mutable_full()->Add(nodes.begin(), nodes.end());
+  if (!nodes.empty()) reply.header.set_full_class(id.storage_class());
+  return reply;
 }
 }  // namespace
 
@@ -185,11 +193,11 @@ awaitable<Result<Reply>> BlockService::put_with(TablePtr table, wire::PutBlock p
     co_return co_await forward(std::move(table), std::move(put), std::move(contents));
   }
   const auto outcome = co_await writer_.put(std::move(table), put.block(), std::move(contents), put.crc());
-  if (!outcome.result && !needs_other_holders(outcome.result.code())) co_return outcome.result.error();
-  auto reply = outcome.result ? Reply() : error_reply(outcome.result.error());
-  reply.header.mutable_full()->Add(outcome.full.begin(), outcome.full.end());
-  if (!outcome.full.empty()) reply.header.set_full_class(table_in(put).storage_class());
-  co_return reply;
+  const auto code = outcome.result.code();
+  if (outcome.result) co_return avoiding(Reply(), outcome.full, table_in(put));
+  if (!needs_other_holders(code) && (code != Errc::unavailable || outcome.full.empty()))
+    co_return outcome.result.error();
+  co_return avoiding(error_reply(outcome.result.error()), outcome.full, table_in(put));
 }
 
 awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock put, Bytes contents) {
@@ -209,10 +217,14 @@ awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock pu
     else if (reply.code() != Errc::unreachable)
       co_return reply;
   }
-  if (refusal) co_return *refusal;
-  const bool are_down = std::ranges::all_of(holders, [&](NodeIndex holder) { return peers_.is_down(*table, holder); });
-  co_return Error{are_down ? Errc::unavailable : Errc::busy,
-                  fmt::format("no holder of block {} answers", hex(put.block()))};
+  const auto is_up = [&](NodeIndex node) { return !peers_.is_down(*table, node); };
+  std::vector<wire::Peer> down;
+  for (const auto holder : holders)
+    if (!is_up(holder)) down.push_back(table->nodes[holder].peer());
+  const auto error = refusal.value_or(Error{down.size() == holders.size() ? Errc::unavailable : Errc::busy,
+                                            fmt::format("no holder of block {} answers", hex(put.block()))});
+  if (error.code == Errc::busy || down.empty() || !has_usable_bucket(*table, is_up)) co_return error;
+  co_return avoiding(error_reply(error), down, table->id);
 }
 
 // ---- Get ----

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "daemon/node/blocks/other_holders.h"
 #include "daemon/store/blocks/reed_solomon.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
@@ -179,17 +180,30 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
   }
   if (!is_quorum(put, [](NodeIndex, State state) { return state != State::full; }))
     return refusal(Errc::disk_full, "have no free space");
-  if (!is_quorum(
-          put, [&](NodeIndex node, State state) { return state != State::full && !peers_.is_down(*put.table, node); }))
-    return refusal(put.count(State::full) > 0 ? Errc::disk_full : Errc::unavailable, "are down or full");
-  const auto has_space = [](NodeIndex, State state) { return state != State::full && state != State::diskless; };
-  if (!is_quorum(put, has_space) && (put.count(State::full) > 0 || has_other_holders(put))) {
-    // The client looks for a bucket without these holders, too.
+  const auto is_up = [&](NodeIndex node, State state) {
+    return state == State::stored || !peers_.is_down(*put.table, node);
+  };
+  const auto is_usable = [&](NodeIndex node, State state) {
+    return state != State::full && state != State::diskless && is_up(node, state);
+  };
+  if (!is_quorum(put, is_usable)) {
+    const bool is_full = put.count(State::full) > 0, are_up = is_quorum(put, is_up);
+    const auto may_be_usable = [&](NodeIndex node) {
+      const auto asked = put.states.find(node);
+      return is_usable(node, asked == put.states.end() ? State::waiting : asked->second);
+    };
+    // Mounts before version 0.5 would not understand read_only, and write only to the default class. A coded put turns
+    // to replicas first.
+    const bool may_move = !(are_up && put.table->id.is_default()) && !put.layout.is_coded() &&
+                          has_usable_bucket(*put.table, may_be_usable);
+    // The client looks for a bucket without these holders.
     for (const auto& [node, state] : put.states)
-      if (state == State::diskless) put.full.push_back(put.table->nodes[node].peer());
+      if ((is_full || may_move) && state != State::full && !is_usable(node, state))
+        put.full.push_back(put.table->nodes[node].peer());
+    if (is_full) return refusal(Errc::disk_full, "are full or down, or have failed disks");
+    if (!are_up) return refusal(Errc::unavailable, "are down");
     // Failed disks alone are no lack of space, for which the trash would be purged.
-    return put.count(State::full) > 0 ? refusal(Errc::disk_full, "are full or have failed disks")
-                                      : refusal(Errc::read_only, "have failed disks");
+    if (may_move) return refusal(Errc::read_only, "are down or have failed disks");
   }
   // Replicas can stand in for fragments, so a coded put does not wait until a silent holder has become a suspect.
   const auto may_store = [&](NodeIndex node, State state) {
@@ -200,17 +214,6 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
   if (runtime_.now() - put.moved_at >= (put.layout.is_coded() ? kCodedPutTimeout : kPutTimeout))
     return refusal(Errc::timed_out, "are too slow");
   return std::nullopt;
-}
-
-/// Mounts before version 0.5 would not understand the refusal, and write only to the default class. A coded put turns
-/// to replicas first.
-bool BlockWriter::has_other_holders(const Put& put) {
-  const auto has_disks = [&](const BucketRow& row) {
-    return std::ranges::none_of(put.states, [&](const auto& one) {
-      return one.second == State::diskless && std::ranges::contains(row.holders(), one.first);
-    });
-  };
-  return !put.table->id.is_default() && !put.layout.is_coded() && std::ranges::any_of(put.table->rows, has_disks);
 }
 
 bool BlockWriter::is_on_full_link(const Put& put, NodeIndex node) {

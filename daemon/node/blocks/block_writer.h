@@ -91,8 +91,6 @@ class BlockWriter {
   /// Returns true if a quorum of the holders is among those that `counts` accepts.
   bool is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const;
   std::optional<Result<void>> verdict(Put& put);
-  /// Returns true if the block could avoid the failed disks under another identifier.
-  static bool has_other_holders(const Put& put);
   /// Returns true if the holder is late because all links are full, where any may be the last.
   bool is_on_full_link(const Put& put, NodeIndex node);
   bool is_lagging(const Put& put, NodeIndex node);

@@ -4,6 +4,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/lib.sh"
 
 arcs=8
+node_options=(--evict-after 1h)
 start_node a
 for name in b c; do start_node $name a; done
 CHORDFS_VIA=$(peer a)
@@ -13,6 +14,11 @@ wait_until "the tag is known" 60 chordfs class create scratch --disks local --re
 mount_ring writer a b
 mkdir "$(at writer)"/{scratch,safe}
 chordfs class set /scratch scratch
+for name in written copied; do
+  chordfs class create $name --replicas 1 --force
+  mkdir "$(at writer)/$name"
+  chordfs class set /$name $name
+done
 head -c 1M /dev/urandom >"$work/contents"
 # The kernel has fewer slots for read-ahead.
 count=80
@@ -71,6 +77,17 @@ rm "$m/target/beyond"
 mkdir "$m/safe/empty"
 timeout -s KILL 120 mv "$m/safe/empty" "$m/safe/limited"
 step "files of another class are copied, also below the quota of a writer that waits"
+
+others=()
+for number in $(seq 16); do
+  timeout -s KILL 120 dd if="$work/contents" of="$m/written/$number" bs=1M conv=fsync status=none &
+  others+=($!)
+  timeout -s KILL 120 cp "$m/safe/buffered" "$m/copied/$number" &
+  others+=($!)
+done
+for other in "${others[@]}"; do wait "$other" || fail "a new file waits for the node, although its class has others"; done
+for file in "$m"/{written,copied}/*; do cmp "$file" "$work/contents"; done
+step "new files with one replica go to the nodes that are up"
 
 launch_node c
 node_serves c

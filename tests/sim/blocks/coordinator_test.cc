@@ -131,6 +131,27 @@ TEST_F(MockHolders, AWriteNeedsTheQuorumOfItsLayoutAndReportsWhoHasMissedIt) {
   }
 }
 
+TEST_F(MockHolders, AWriteIsTurnedAwayIfAnotherBucketHasAQuorum) {
+  contents = counting_block(1000);
+  for (const auto& [holders, code, named] : {std::tuple("-xx-", Errc::read_only, 2U),
+                                             {"-xo-", Errc::read_only, 2U},
+                                             {"-oo-", Errc::unavailable, 2U},
+                                             {"-ooo", Errc::unavailable, 0U},
+                                             {"-xxo", Errc::busy, 0U}}) {
+    SCOPED_TRACE(holders);
+    set_holders(holders);
+    table->id = TableId(0, 1);
+    const auto block = name(++written).id;
+    table->rows.fill(BucketRow(Nodes{0, 1, 3}, {}, {}, 2));
+    table->rows.at(bucket_of(block)) = BucketRow(Nodes{0, 1, 2}, {}, {}, 2);
+    for (const auto node : Nodes{1, 2, 3}) std::ignore = runtime.run(peers.call(*table, node, Request(), 1s));
+    const auto outcome = runtime.run(writer.put(table, block, contents.bytes, contents.block_crc));
+    EXPECT_EQ(outcome.result.code(), code);
+    EXPECT_EQ(outcome.full.size(), named);
+    runtime.advance(5s);
+  }
+}
+
 TEST_F(MockHolders, WritersWaitBeyondTheBacklogUnlessTheHolderKeepsLagging) {
   contents = counting_block(kBlockBytesMax);
   set_holders("---");
