@@ -24,6 +24,15 @@ constexpr Duration kHealthTrustedFor = 2s;
 /// In a large ring the looks at its health take at most a tenth of the time.
 constexpr int kRestAfterLook = 10;
 
+/// Snapshots keep the blocks that a file has left.
+enum class OldBlocks : std::uint8_t { freed, kept };
+
+/// Returns how many bytes on disks one byte of a large block takes.
+double overhead_of(const ClassHealth& one) {
+  if (one.layout.is_coded()) return static_cast<double>(one.layout.width()) / static_cast<double>(one.layout.data);
+  return static_cast<double>(std::max<std::size_t>(std::min(one.replicas, one.nodes), 1));
+}
+
 /// A move trades a complete block for one that only a quorum may have, so it waits while the target is degraded. A
 /// full holder would not fail a put either, so the gate also keeps count of the target's free space.
 class HealthGate {
@@ -31,15 +40,23 @@ class HealthGate {
   HealthGate(RingClient& client, std::function<void(const std::string&)> paused)
       : client_(client), paused_(std::move(paused)) {}
 
-  /// A file gets its new class only if its blocks can follow, because its writers use that class at once. Call
-  /// release_file() after a success. too_big: smaller files may still fit.
-  awaitable<Result<void>> admit_file(ClassNumber number, std::uint64_t bytes) {
+  /// A file gets its new class only if its blocks can follow, because its writers use that class at once. Returns the
+  /// space that is reserved until release_file(). too_big: smaller files may still fit.
+  awaitable<Result<std::uint64_t>> admit_file(ClassNumber number, BytesByClass bytes, OldBlocks old_blocks) {
     CO_TRY_VOID(co_await admit_copy(number));
     note_moved(number, 0);
     auto& space = spaces_.at(number);
-    if (bytes > 0 && space.reserved + bytes + kBlockBytesMax > space.free) co_return Error{Errc::too_big, {}};
-    space.reserved += bytes;
-    co_return Result<void>();
+    std::uint64_t needed = 0;
+    for (ClassNumber from = 0; from < kClassesMax; ++from) {
+      if (from == number) continue;
+      // A block that leaves the same disks makes space for the next one, but only as much as it has taken.
+      const bool makes_space = old_blocks == OldBlocks::freed && covers_disks(classes_, number, from);
+      const auto freed = makes_space ? std::min(spaces_.at(from).overhead / space.overhead, 1.0) : 0.0;
+      needed += static_cast<std::uint64_t>(static_cast<double>(bytes.at(from)) * (1 - freed));
+    }
+    if (needed > 0 && space.reserved + needed + kBlockBytesMax > space.free) co_return Error{Errc::too_big, {}};
+    space.reserved += needed;
+    co_return needed;
   }
   void release_file(ClassNumber number, std::uint64_t bytes) { spaces_.at(number).reserved -= bytes; }
 
@@ -74,6 +91,7 @@ class HealthGate {
   struct Space {
     std::uint64_t free = UINT64_MAX, copies = 0;
     std::uint64_t reserved = 0;  ///< Files that are moving will need so much more.
+    double overhead = 1;
     bool is_full = false;
   };
 
@@ -88,6 +106,7 @@ class HealthGate {
       healthy_[number] = one.arcs_degraded == 0 && (number == kDefaultClass || !one.lacks_nodes());
       auto& space = spaces_.at(number);
       space.free = one.space.bytes_free;
+      space.overhead = overhead_of(one);
       // Missing nodes may bring their space back.
       space.is_full = space.free < kBlockBytesMax && (healthy_[number] || one.full_nodes > 0);
     }
@@ -219,7 +238,7 @@ class ClassWalk {
     const bool is_concerned = request_.scope != Scope::ageing || dir.is_repeat || wanted != dir.number ||
                               ages_into(classes_, dir.number, class_of(*attr));
     std::uint64_t moved = 0;
-    auto done = is_concerned ? co_await move_file(*attr, wanted, moved) : Result<void>();
+    auto done = is_concerned ? co_await move_file(dir, *attr, wanted, moved) : Result<void>();
     for (auto& runtime = files_.client().runtime(); done.code() == Errc::disk_full;) {
       CO_TRY_VOID(co_await keep_writable(entry.ino, wanted));
       // Where the classes share disks, the blocks that have just moved are about to leave space.
@@ -229,7 +248,7 @@ class ClassWalk {
       const auto again = co_await files_.get_attributes(entry.ino);
       if (again && again->parent() != attr->parent()) co_return Result<void>();
       if (again) {
-        done = co_await move_file(*again, wanted, moved);
+        done = co_await move_file(dir, *again, wanted, moved);
       } else {
         done = again.error();
       }
@@ -243,39 +262,38 @@ class ClassWalk {
     co_return done ? done : note_left(joined(dir.path, entry.name), wanted, done.error());
   }
 
-  /// A block that leaves the same disks makes space for the next one.
-  awaitable<Result<std::uint64_t>> space_needed(const wire::Attr& file, ClassNumber wanted) {
+  awaitable<Result<BytesByClass>> bytes_of(const wire::Attr& file) {
+    // An earlier move may have been interrupted.
+    if (file.allocated() > kBlockBytesMax) co_return co_await files_.bytes_by_class(file.ino());
     BytesByClass bytes{};
     bytes.at(class_of(file)) = file.allocated();
-    // An earlier move may have been interrupted.
-    if (file.allocated() > kBlockBytesMax) {
-      CO_TRY(bytes, co_await files_.bytes_by_class(file.ino()));
-    }
-    std::uint64_t needed = 0;
-    for (ClassNumber number = 0; number < kClassesMax; ++number)
-      if (number != wanted && !covers_disks(classes_, wanted, number)) needed += bytes.at(number);
-    co_return needed;
+    co_return bytes;
   }
 
-  awaitable<Result<void>> move_file(const wire::Attr& attr, ClassNumber wanted, std::uint64_t& moved) {
+  awaitable<Result<void>> move_file(const Directory& dir, const wire::Attr& attr, ClassNumber wanted,
+                                    std::uint64_t& moved) {
     if (request_.is_dry_run) {
       CO_TRY(const auto bytes, co_await files_.bytes_by_class(attr.ino()));
       moved = std::reduce(bytes.begin(), bytes.end()) - bytes.at(wanted);
       co_return Result<void>();
     }
     if (full_[wanted] && class_of(attr) != wanted) co_return Error{Errc::disk_full, {}};
-    std::uint64_t reserved = 0;
+    std::uint64_t reserved = 0, unmoved = 0;
+    // The reservation shrinks in step with what is left to move.
     const auto release = [&](std::uint64_t bytes) {
-      bytes = std::min(bytes, reserved);
-      gate_.release_file(wanted, bytes);
-      reserved -= bytes;
+      const auto part = bytes >= unmoved ? 1.0 : static_cast<double>(bytes) / static_cast<double>(unmoved);
+      const auto released = std::min(static_cast<std::uint64_t>(static_cast<double>(reserved) * part), reserved);
+      gate_.release_file(wanted, released);
+      reserved -= released;
+      unmoved -= std::min(bytes, unmoved);
     };
-    const AtEnd end([&] { release(reserved); });
+    const AtEnd end([&] { gate_.release_file(wanted, reserved); });
     if (class_of(attr) != wanted) {
       if (attr.allocated() > 0 && !request_.ignores_health) {
-        CO_TRY(const auto needed, co_await space_needed(attr, wanted));
-        CO_TRY_VOID(co_await gate_.admit_file(wanted, needed));
-        reserved = needed;
+        CO_TRY(const auto bytes, co_await bytes_of(attr));
+        const auto old_blocks = dir.with_snapshots.empty() ? OldBlocks::freed : OldBlocks::kept;
+        CO_TRY(reserved, co_await gate_.admit_file(wanted, bytes, old_blocks));
+        unmoved = std::reduce(bytes.begin(), bytes.end()) - bytes.at(wanted);
       }
       CO_TRY(const auto now, co_await files_.get_attributes(attr.ino()));
       if (now.parent() != attr.parent()) co_return Error{Errc::not_found, "it has left its directory"};

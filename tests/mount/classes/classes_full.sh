@@ -116,4 +116,19 @@ must_fail "a further write" store plain
 chordfs restore /small/removed
 fails_saying 'in the trash' chordfs restore /plain-removed
 rm "$d"/*/filler
+
+step "a file stays if it would outgrow the disks that it is on"
+for name in single twin; do chordfs class create $name --disks ssd --replicas 1 --force; done
+mkdir "$m/single"
+chordfs class set /single single
+size=$(df --output=avail -B1 "$d"/?.disk-ssd | awk '{ sum += $1 } END { printf "%d", sum / 2 }')
+has_space() { [ "$(class_field single bytes_free)" -ge "$size" ]; }
+wait_until "the fillers' space is free" 60 has_space
+head -c "$size" /dev/zero | dd of="$m/single/file" bs=1M iflag=fullblock conv=fsync status=none
+lacks_space() { ! has_space; }
+wait_until "the file's space is taken" 60 lacks_space
+fails_saying 'class fast has too little' chordfs class set /single fast
+chordfs snapshot /single before
+fails_saying 'class twin has too little' chordfs class set /single twin
+is "the blocks of the file" "$(classes_of_file /single/file)" single
 finish
