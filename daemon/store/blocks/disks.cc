@@ -468,6 +468,8 @@ void Disks::add_status(wire::BlockStatus& status) const {
     row.set_blocks(disk->stored().blocks);
     row.set_block_bytes(disk->stored().bytes);
     row.set_damaged(disk->contents().damaged.blocks);
+    if (disk->record().use() == wire::DiskRecord::DRAINING)
+      if (const auto space = check_space_to_drain(); !space) row.set_drain_error(space.error().context);
     row.set_recent_sync_microseconds(static_cast<std::uint64_t>(disk->sync_time() / 1us));
   }
 }

@@ -23,7 +23,8 @@ namespace chordfs::cli {
 namespace {
 /// A node waits 30 s for a disk that hangs.
 constexpr Duration kDiskCommandTimeout = 40s, kLookAtDrainEvery = 500ms;
-constexpr Duration kCheckStalledDrainAfter = 3s;
+/// A block that is on its way takes space on both disks, so a shortage counts only when none moves.
+constexpr Duration kDrainStalledAfter = 3s;
 /// A node needs a moment to compare the blocks of a failed disk with the other nodes.
 constexpr Duration kSurveyWaitMax = 20s;
 
@@ -92,23 +93,10 @@ awaitable<Result<int>> list_disks(RingClient& client, std::optional<Endpoint> no
   co_return has_failure&& prints ? kFailed : kDone;
 }
 
-awaitable<Result<void>> send_change(RingClient& client, Endpoint node, wire::DiskRequest::Kind kind, std::string path,
-                                    bool force, std::string tag = {}) {
-  Request request;
-  auto& change = *request.header.mutable_disk();
-  change.set_kind(kind);
-  change.set_path(std::move(path));
-  change.set_force(force);
-  change.set_tag(std::move(tag));
-  const auto reply = answered(co_await client.call(node, std::move(request), kDiskCommandTimeout));
-  if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
-  co_return Result<void>();
-}
-
 awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, std::string path) {
   const AtEnd clear([] { show_status(""); });
   std::uint64_t blocks = 0, damaged = 0;
-  for (auto progress_at = client.runtime().now(), checked_at = progress_at;;
+  for (auto progress_at = client.runtime().now(), moved_at = progress_at;;
        co_await client.runtime().sleep(kLookAtDrainEvery)) {
     CO_TRY(const auto status, co_await ask_status(client, node, {}));
     const auto& disks = status.blocks().disks();
@@ -120,12 +108,13 @@ awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, st
       co_return Error{
           Errc::stale,
           fmt::format("{} is no longer being drained; its state is now {}: see chordfs disk ls", path, disk->state())};
-    if (std::exchange(blocks, disk->blocks()) != disk->blocks()) checked_at = client.runtime().now();
-    // Only the node knows which disks take these blocks, and it checks their space with each request.
-    if (blocks > 0 && client.runtime().now() >= checked_at + kCheckStalledDrainAfter) {
-      CO_TRY_VOID(co_await send_change(client, node, wire::DiskRequest::DRAIN, path, /*force=*/true));
-      checked_at = client.runtime().now();
-    }
+    // Nodes before version 0.5 report no drain_error.
+    if (std::ranges::none_of(disks, [](const auto& other) { return other.state() == "active" && other.free() > 0; }))
+      co_return Error{Errc::disk_full, fmt::format("{} is left on {}, and the other disks are full: add a disk",
+                                                   human(disk->block_bytes()), path)};
+    if (std::exchange(blocks, disk->blocks()) != disk->blocks()) moved_at = client.runtime().now();
+    if (blocks > 0 && !disk->drain_error().empty() && client.runtime().now() >= moved_at + kDrainStalledAfter)
+      co_return Error{Errc::disk_full, fmt::format("the drain of {} has stalled: {}", path, disk->drain_error())};
     if (std::exchange(damaged, disk->damaged()) != disk->damaged() || disk->blocks() > 0 ||
         status.blocks().repair_bytes() > 0)
       progress_at = client.runtime().now();
@@ -155,6 +144,19 @@ awaitable<Result<wire::BlockStatus>> wait_until_checked(RingClient& client, Endp
                             disk->adoption() == wire::DiskRecord::INDEXING ? "indexing" : "checking",
                             printable(disk->path()), human(disk->block_bytes())));
   }
+}
+
+awaitable<Result<void>> send_change(RingClient& client, Endpoint node, wire::DiskRequest::Kind kind, std::string path,
+                                    bool force, std::string tag = {}) {
+  Request request;
+  auto& change = *request.header.mutable_disk();
+  change.set_kind(kind);
+  change.set_path(std::move(path));
+  change.set_force(force);
+  change.set_tag(std::move(tag));
+  const auto reply = answered(co_await client.call(node, std::move(request), kDiskCommandTimeout));
+  if (!reply) co_return Error{reply.code(), fmt::format("{}: {}", node.text(), reply.error().context)};
+  co_return Result<void>();
 }
 
 awaitable<Result<int>> adopt(RingClient& client, Endpoint node, DiskAsked asked, bool as_json) {
