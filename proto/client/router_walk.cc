@@ -6,6 +6,8 @@
 #include "proto/client/router.h"
 #include "proto/client/under_way.h"
 #include "proto/rpc/endpoint.h"
+#include "proto/rpc/health/prober.h"
+#include "proto/rpc/health/relay.h"
 
 namespace chordfs {
 
@@ -17,10 +19,11 @@ constexpr int kWalkParallel = 16;  // So that a few frozen nodes cost one timeou
 
 constexpr Duration kVisitTime = 2500ms;  // Enough for a busy node, which must not be reported as dead.
 constexpr Duration kBusyNodeWaitMax = 15s, kShedAfterMin = 1s;
+constexpr Duration kRelayWaitMax = 5s, kLookForRelayEvery = 20ms;
 
 }  // namespace
 
-/// The whole ring, each node asked once, several at a time.
+/// The whole ring, several nodes at a time.
 struct Router::Walk {
   wire::StatusRequest request;
   std::map<std::string, wire::Status> found = {};
@@ -28,6 +31,8 @@ struct Router::Walk {
   std::set<Endpoint> seen = {};
   std::set<std::string> out = {},
                         linked = {};  ///< The roster has evicted these, and other nodes have those as neighbours.
+  std::set<Endpoint> failed = {};
+  std::deque<Endpoint> to_retry = {};  ///< These have failed once, and may be reachable through a relay.
   int asking = 0;
   std::optional<Endpoint> overloaded = {};
   Error last{Errc::unreachable, "no node answered"};
@@ -57,6 +62,31 @@ struct Router::Walk {
     }
     auto id = status.peer().node();
     found.emplace(std::move(id), std::move(status));
+  }
+
+  /// Returns a node that has answered, unless the ring misses `node` too.
+  std::optional<Endpoint> witness_for(const Endpoint& node) const {
+    std::optional<Endpoint> witness;
+    for (const auto& [id, status] : found) {
+      if (out.contains(id)) continue;
+      if (std::ranges::contains(status.suspected(), node.text())) return std::nullopt;
+      if (!witness) witness = endpoint_of(status.peer());
+    }
+    return witness;
+  }
+
+  /// Has the node visited again if only the link to it is broken. A dead node must not cost the wait for a relay.
+  static awaitable<void> retry(Router& router, std::shared_ptr<Walk> walk, Endpoint node) {
+    const UnderWay retrying(walk->asking, walk->progress);
+    const auto witness = walk->witness_for(node);
+    if (!witness) co_return;
+    auto ping = wrap_for_relay(node, ping_request(router.ring_), kPingPatience);
+    auto relayed = co_await router.call(*witness, std::move(ping), 2 * kPingPatience);
+    if (!answered(unwrap_reply(node, std::move(relayed)))) co_return;
+    const auto until = router.runtime_.now() + kRelayWaitMax;
+    while (router.health_.is_suspect(node) && router.runtime_.now() < until)
+      co_await router.runtime_.sleep(kLookForRelayEvery);
+    walk->next.push_back(std::move(node));
   }
 };
 
@@ -107,6 +137,8 @@ awaitable<void> Router::visit(std::shared_ptr<Walk> walk, Endpoint node) {
     if (runtime_.now() >= until) break;
   }
   if (!status && was_shed) walk->overloaded = node;
+  if ((status.code() == Errc::timed_out || status.code() == Errc::unreachable) && walk->failed.insert(node).second)
+    walk->to_retry.push_back(node);
   if (status)
     walk->take(*std::move(status));
   else
@@ -122,6 +154,12 @@ awaitable<Result<std::vector<wire::Status>>> Router::walk(wire::StatusRequest re
       auto node = std::move(walk->next.front());
       walk->next.pop_front();
       asks_.spawn("walk", visit(walk, std::move(node)));
+      continue;
+    }
+    // Only now are all suspicions known. A walk with `patience` does without the nodes that are hard to reach.
+    if (walk->asking == 0 && !patience && !walk->to_retry.empty()) {
+      for (auto& node : std::exchange(walk->to_retry, {}))
+        asks_.spawn("walk", Walk::retry(*this, walk, std::move(node)));
       continue;
     }
     if (walk->asking == 0) break;

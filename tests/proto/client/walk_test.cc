@@ -16,7 +16,7 @@ struct WalkTest : testing::Test {
     circle.answers = [this](int n, const Request&) {
       Reply reply;
       auto& status = *reply.header.mutable_status();
-      status.mutable_peer()->set_node(circle[n].node.bytes());
+      *status.mutable_peer() = to_wire(circle[n]).peer();
       auto& position = *status.add_positions();
       int size = static_cast<int>(circle.positions.size());
       for (int i = 1; i <= 4; ++i) *position.add_successors() = to_wire(circle[(n + i) % size]);

@@ -98,6 +98,14 @@ TEST_F(SickNode, AClientReachesItsLeaderThroughWhicheverNodeIsLeft) {
   EXPECT_FALSE(user.health().relay_for(at(sick)));
 }
 
+TEST_F(SickNode, ACommandListsANodeThatItReachesOnlyThroughARelay) {
+  for (const auto node : order) {
+    network.cut_both(console, ring.host(node));
+    EXPECT_EQ(world.run(client().walk(false)).value().size(), 3U) << node;
+    network.heal();
+  }
+}
+
 TEST_F(SickNode, ALostRequestToAHolderDoesNotWaitForItsTimeoutWhilePingsAreAnswered) {
   network.cut_both(console, ring.host(sick));
   world.after(100ms, [this] { network.heal(); });
