@@ -206,6 +206,14 @@ class Planner {
       else if (min_copies > 1)
         --min_copies;
     }
+    // Each block is on `min_copies` listed nodes. If fewer will do from now on, as many nodes that are out need no
+    // listing. Afterwards nothing would show that the others have all blocks, and the row could never settle.
+    const auto is_out = [this](NodeIndex node) { return table_.is_out(node); };
+    if (const auto out = static_cast<std::size_t>(std::ranges::count_if(formers, is_out));
+        min_copies >= planned.min_copies_of_new_blocks() + out) {
+      std::ranges::copy_if(formers, std::back_inserter(hints), [this](NodeIndex node) { return may_return(node); });
+      std::erase_if(formers, is_out);
+    }
     for (const auto node : before.hints())
       if (may_return(node)) hints.push_back(node);
     return {holders, formers, hints, std::min(min_copies, planned.min_copies_of_new_blocks()), slots};

@@ -67,6 +67,19 @@ TEST_F(BlockPlan, CountsAForgottenHolderAsALostReplicaUntilTheRepairIsDone) {
   EXPECT_EQ(row_.min_copies(), 1U) << "blocks were acknowledged with one replica";
 }
 
+TEST_F(BlockPlan, DoesNotWaitForAnEvictedHolderWhenGoingDownToOneReplica) {
+  const auto before = table_;
+  roster_.set_replicas(1);
+  node(2).set_state(wire::Roster::OUT);
+  replan();
+  EXPECT_TRUE(table_.listing(index(2)).none());
+  EXPECT_TRUE(table_.listing(index(1)).all());
+  table_ = before;
+  node(1).set_state(wire::Roster::OUT);
+  replan();
+  EXPECT_TRUE((table_.listing(index(1)) & table_.listing(index(2))).all()) << "only these two may have a block";
+}
+
 TEST_F(BlockPlan, ListsANodeWithStrayBlocksUntilItReleasesThem) {
   add().set_state(wire::Roster::LEAVING);
   for (const int from : {3, 3, 0}) report(from, &wire::PlacementReport::mutable_strays);

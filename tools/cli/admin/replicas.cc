@@ -1,6 +1,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdio>
+#include <set>
 
 #include "proto/client/whole_ring.h"
 #include "proto/cluster/cluster_map.h"
@@ -92,6 +94,20 @@ awaitable<Result<void>> check_last_replicas(RingClient& client, const Health& be
   co_return Result<void>();
 }
 
+/// Names each node once that may keep the change from ending.
+void note_awaited_nodes(const Health& health, std::set<std::string>& named) {
+  const auto note = [&](const std::string& node, const Endpoint& at) {
+    if (!named.insert(node).second) return;
+    show_status("");
+    fmt::print(stderr, "Note: the change may have to wait for {}, which does not answer: see chordfs status.\n",
+               printable(at.text()));
+  };
+  for (const auto& node : health.nodes)
+    if (node.state == NodeHealth::State::down) note(node.node, node.at);
+  for (const auto& node : health.lost)
+    if (node.is_awaited) note(node.node, node.at);
+}
+
 awaitable<Result<int>> replicas(RingClient& client, ReplicasAsked asked, bool as_json) {
   CO_TRY(auto look, co_await look_at_ring(client));
   std::uint64_t number = 0;
@@ -114,7 +130,8 @@ awaitable<Result<int>> replicas(RingClient& client, ReplicasAsked asked, bool as
     return !asked.no_wait && look.health.replicas == asked.replicas &&
            count_done(look.health) < look.health.arcs.size();
   };
-  while (!is_known() || goes_on()) {
+  for (std::set<std::string> named; !is_known() || goes_on();) {
+    note_awaited_nodes(look.health, named);
     if (is_known())
       show_status(fmt::format("{} of {} are done, and {} of data is left to copy; Ctrl-C stops only this command",
                               count_done(look.health), arcs_text(look.health.arcs.size()),
