@@ -35,7 +35,7 @@ BlockService::BlockService(RingClient& client, Arcs& arcs, BlockStore& store, co
       table_keeper_(runtime_, arcs, tables_, roster_, peers_),
       finder_(runtime_, tables_, peers_),
       deleter_(client, store, peers_),
-      surveyor_(client, store, tables_, peers_, finder_, deleter_),
+      surveyor_(client, store, tables_, peers_, finder_, deleter_, roster),
       fetcher_(runtime_, store, tables_, peers_, finder_, deleter_, surveyor_, options_.evict_after),
       writer_(runtime_, peers_,
               {.missed = std::bind_front(&Surveyor::missed, &surveyor_),

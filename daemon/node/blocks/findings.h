@@ -30,6 +30,7 @@ struct Findings {
   std::uint64_t repair_bytes = 0, move_bytes = 0, convert_bytes = 0, lost = 0, listed = 0;
   bool lacks_fragments = false, is_at_risk = false;  ///< These are about coded blocks, whichever node lacks them.
   bool is_outdated = false;                          ///< Blocks have changed during the comparison.
+  bool has_unreachable_blocks = false;               ///< This is as in wire::BlockStatus::Survey.
 
  private:
   void add_margin(Bucket bucket, int margin);

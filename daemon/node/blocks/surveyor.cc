@@ -11,6 +11,7 @@
 #include "proto/base/text/printable.h"
 #include "proto/client/whole_ring.h"
 #include "proto/state/defects.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs {
 
@@ -43,7 +44,7 @@ void merge(std::map<std::string, Buckets>& into, const std::map<std::string, Buc
 }  // namespace
 
 Surveyor::Surveyor(RingClient& client, BlockStore& store, TableCache& tables, BlockPeers& peers, BlockFinder& finder,
-                   Deleter& deleter)
+                   Deleter& deleter, const RosterWatch& roster)
     : runtime_(client.runtime()),
       client_(client),
       store_(store),
@@ -52,6 +53,7 @@ Surveyor::Surveyor(RingClient& client, BlockStore& store, TableCache& tables, Bl
       finder_(finder),
       deleter_(deleter),
       places_(kSurveysAtOnce),
+      roster_(roster),
       tasks_(runtime_) {}
 
 awaitable<void> Surveyor::stop() {
@@ -106,6 +108,12 @@ void Surveyor::missed(const PlacementTable& table, NodeIndex holder, Bucket buck
 
 void Surveyor::deletion_missed(TableId id) {
   schedule(id, std::max(states_[id].pause, kSurveyRetryFirst));
+}
+
+void Surveyor::set_leave(Leave how) {
+  is_leave_forced_ = how == Leave::forced;
+  if (std::exchange(leave_obstacle_, {}).empty()) return;
+  for (const auto& [id, state] : states_) survey_soon(id);
 }
 
 void Surveyor::look_for_returns() {
@@ -178,7 +186,7 @@ awaitable<Result<bool>> Surveyor::survey(TablePtr table, State& state) {
   CO_TRY(auto findings, co_await compare(table, comparison));
 
   bool again = waits_for_copies(findings) || (findings.lacking.any() && comparison.silent().empty()) ||
-               findings.lost > 0 || findings.is_outdated;
+               findings.lost > 0 || findings.has_unreachable_blocks || findings.is_outdated;
   if (state.epoch != table->epoch) state.compared.clear();
   for (std::size_t node = 0; node < table->nodes.size(); ++node)
     if (comparison.has_answered(static_cast<NodeIndex>(node))) state.compared.insert(table->nodes[node].peer().node());
@@ -239,6 +247,8 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
       add_surplus(block, may_discard);
     }
     REACHED_IF(!surplus.empty(), "shard of an unfinished put is discarded");
+    if (!findings.has_unreachable_blocks)
+      findings.has_unreachable_blocks = co_await is_any_unreachable(table, comparison, blocks);
     for (bool has_asked_for_verify = false; const auto& block : blocks) {
       findings.add(*table, self, comparison, block);
       if (table->is_leaving(self) && comparison.is_lost(block)) {
@@ -251,6 +261,7 @@ awaitable<Result<Findings>> Surveyor::compare(TablePtr table, BucketComparison& 
       }
       const auto before = surplus.size();
       add_surplus(block, may_release);
+      if (surplus.size() > before && awaits_successor(*table, block)) surplus.resize(before);
       if (surplus.size() > before && !co_await is_last_replica_sound(table, block, checks_until)) {
         surplus.resize(before);
         findings.is_outdated = true;
@@ -301,6 +312,37 @@ awaitable<std::vector<BlockShards>> Surveyor::take_unfinished(TablePtr table, co
   co_return unnamed;
 }
 
+awaitable<bool> Surveyor::is_any_unreachable(TablePtr table, const BucketComparison& comparison,
+                                             const std::vector<BlockShards>& blocks) {
+  std::vector<std::string> ids;
+  for (const auto& block : blocks) {
+    if (block.margin() >= 0 || comparison.is_lost(block)) continue;
+    // With too few answers this node may be cut off, and would ask in vain. Reports see that case from the table.
+    const auto answers = std::ranges::count_if(table->rows.at(block.bucket).listed(),
+                                               [&](NodeIndex node) { return comparison.has_answered(node); });
+    if (std::cmp_greater_equal(answers, table->layout.read_quorum())) ids.push_back(block.id);
+  }
+  if (ids.empty()) co_return false;
+  const auto named = co_await named_among(client_, std::move(ids));
+  if (!named || named->empty()) co_return false;
+  const auto found = co_await finder_.find(table, whole_block(table->id, *named->begin(), Priority::user));
+  co_return !found;
+}
+
+bool Surveyor::awaits_successor(const PlacementTable& table, const BlockShards& block) {
+  if (is_leave_forced_ || !table.is_leaving(peers_.self_in(table))) return false;
+  const auto& roster = roster_.known();
+  const auto of_class = listed_class(roster.classes(), table.id.storage_class()).replicas();
+  if (!lacks_successor(table, block, of_class != 0 ? of_class : roster.replicas())) return false;
+  set_obstacle("too few nodes remain to take its replicas. Start or add a node, or use --cancel or --force");
+  return true;
+}
+
+void Surveyor::set_obstacle(std::string obstacle) {
+  if (leave_obstacle_.empty()) spdlog::warn("this node cannot leave yet: {}", obstacle);
+  leave_obstacle_ = std::move(obstacle);
+}
+
 awaitable<Result<bool>> Surveyor::keeps_remains(TableId id, NodeIndex self, BlockShards block) {
   for (const auto& stored : block.shards) {
     if (stored.node != self || stored.is_sound) continue;
@@ -321,8 +363,7 @@ awaitable<Result<bool>> Surveyor::keeps_remains(TableId id, NodeIndex self, Bloc
           "it holds the last readable data of damaged blocks. Save the files that \"chordfs verify\" lists, then "
           "remove them, also from the trash and from snapshots";
     }
-    if (leave_obstacle_.empty()) spdlog::warn("this node cannot leave yet: {}", obstacle);
-    leave_obstacle_ = std::move(obstacle);
+    set_obstacle(std::move(obstacle));
     co_return true;
   }
   co_return false;
@@ -447,7 +488,9 @@ void Surveyor::add_status(wire::BlockStatus& status, ArcRange listed) const {
     row.set_moving(bitmap_of(findings.moving));
     row.set_has_lost_blocks(findings.lost > 0);
     for (const auto& buckets : findings.margins) row.add_margins(bitmap_of(buckets));
-    if (!findings.margins.empty()) row.mutable_silent()->Add(findings.silent.begin(), findings.silent.end());
+    row.set_has_unreachable_blocks(findings.has_unreachable_blocks);
+    if (!findings.margins.empty() || findings.has_unreachable_blocks)
+      row.mutable_silent()->Add(findings.silent.begin(), findings.silent.end());
     auto owed = findings.owed;
     merge(owed, state.checking);
     merge(owed, state.missed);

@@ -14,6 +14,7 @@
 #include "daemon/node/blocks/block_finder.h"
 #include "daemon/node/blocks/deleter.h"
 #include "daemon/node/blocks/findings.h"
+#include "daemon/node/cluster/roster_watch.h"
 #include "proto/client/ring_client.h"
 
 namespace chordfs {
@@ -30,7 +31,7 @@ class Surveyor {
   };
 
   Surveyor(RingClient& client, BlockStore& store, TableCache& tables, BlockPeers& peers, BlockFinder& finder,
-           Deleter& deleter);
+           Deleter& deleter, const RosterWatch& roster);
   void start() { tasks_.spawn("survey arcs", run()); }
   awaitable<void> stop();
 
@@ -51,11 +52,8 @@ class Surveyor {
 
   void add_status(wire::BlockStatus& status, ArcRange listed) const;
 
-  /// A forced leave gives up the blocks of failed disks.
-  void set_leave(Leave how) {
-    is_leave_forced_ = how == Leave::forced;
-    leave_obstacle_.clear();
-  }
+  /// A forced leave gives up the blocks of failed disks, and replicas that no other node can take.
+  void set_leave(Leave how);
   /// Returns what last kept this node from leaving until an administrator acts, or nothing.
   const std::string& leave_obstacle() const { return leave_obstacle_; }
 
@@ -84,6 +82,12 @@ class Surveyor {
   /// Removes the blocks that only seem to be lost, and returns those of them that no file names.
   awaitable<std::vector<BlockShards>> take_unfinished(TablePtr table, const BucketComparison& comparison,
                                                       std::vector<BlockShards>& blocks, Findings& findings);
+  /// Returns true if a file names one of these blocks, and a read of it fails while a listed node is silent.
+  awaitable<bool> is_any_unreachable(TablePtr table, const BucketComparison& comparison,
+                                     const std::vector<BlockShards>& blocks);
+  /// Returns true if this node leaves, and has to keep its shard because no other node can take its place.
+  bool awaits_successor(const PlacementTable& table, const BlockShards& block);
+  void set_obstacle(std::string obstacle);
   /// Returns true if this node has a shard of the lost block that no node can copy now: a damaged one of which parts
   /// may be read, or one on a disk that may come back.
   awaitable<Result<bool>> keeps_remains(TableId id, NodeIndex self, BlockShards block);
@@ -109,6 +113,7 @@ class Surveyor {
   std::string leave_obstacle_;
   Signal wake_, found_work_;
   Semaphore places_;
+  const RosterWatch& roster_;
   TaskGroup tasks_;
 };
 

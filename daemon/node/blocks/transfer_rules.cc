@@ -58,7 +58,7 @@ bool is_complete(const PlacementTable& table, const BlockShards& block, Layout l
   if (layout.is_coded()) return lacking.size() <= (planted(Defect::converted_before_all_confirm) ? layout.parity : 0);
   const auto holders = table.rows.at(block.bucket).holders().size();
   if (planted(Defect::deleted_before_all_confirm)) return lacking.size() < holders;
-  // A holder stays out only if no other node can replace it. Waiting for it would keep a node from leaving for ever.
+  // A holder stays out only if no other node can replace it. A forced leave must not wait for it for ever.
   return holders - lacking.size() >= write_quorum(holders) &&
          std::ranges::all_of(lacking, [&](ShardPlace place) { return is_leaving && table.is_out(place.node); });
 }
@@ -98,6 +98,12 @@ bool may_release(const PlacementTable& table, const BucketComparison& comparison
   // A lost block never becomes complete, so a node that leaves only passes on what it has of it.
   if (!is_leaving || !comparison.is_lost(block)) return false;
   return !stored.is_sound || (layout == wanted && block.has(table.places(block.bucket, layout)[stored.shard.slot]));
+}
+
+bool lacks_successor(const PlacementTable& table, const BlockShards& block, std::size_t replicas) {
+  const auto wanted = block.wanted_layout(table);
+  if (block.margin() < 0 || (wanted.is_coded() && block.lacking(table, wanted).empty())) return false;
+  return table.rows.at(block.bucket).holders().size() < replicas || !block.lacking(table, Layout()).empty();
 }
 
 bool may_discard(const PlacementTable& table, const BucketComparison& comparison, const BlockShards& block,

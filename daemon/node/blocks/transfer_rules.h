@@ -47,7 +47,10 @@ bool relies_on_replicas(const PlacementTable& table, const BlockShards& block);
 /// Returns true if its node may delete this shard of the block.
 bool may_release(const PlacementTable& table, const BucketComparison& comparison, const BlockShards& block,
                  const StoredShard& stored);
-/// Does the same for a block that cannot be read and that no file names: its put has failed, or is still running.
+/// Returns true if the holders have the block, but fewer than `replicas` of them: one is out, or there are too few
+/// nodes. A node that leaves must then keep its shard in spite of may_release(), unless it is forced.
+bool lacks_successor(const PlacementTable& table, const BlockShards& block, std::size_t replicas);
+/// Is may_release() for a block that cannot be read and that no file names: its put has failed, or is still running.
 bool may_discard(const PlacementTable& table, const BucketComparison& comparison, const BlockShards& block,
                  const StoredShard& stored);
 

@@ -107,6 +107,36 @@ TEST(Repair, ALeaveWaitsForAFailedDiskWithOnlyReplicasUnlessItIsForced) {
   }
 }
 
+TEST(Repair, ALeaveKeepsAReplicaThatNoNodeCanTakeUnlessItIsForced) {
+  for (const bool is_forgotten : {false, true}) {
+    SCOPED_TRACE(is_forgotten);
+    auto options = BlockBed::defaults();
+    options.evict_after = 5s;
+    BlockBed bed({}, options);
+    bed.write_file();
+    bed.set_paused(true);
+    bed.add_node();
+    const auto newcomer = bed.ring.node(3)->self().node();
+    bed.ring.disk(3).options().latency.put_file = 60s;
+    bed.ring.leave(2, RingWorld::Force::no);
+    bed.wait(1s);
+    bed.ring.host(3).power_off();
+    bed.wait(is_forgotten ? 1s : 30s);
+    wire::Request forget;
+    forget.mutable_forget_node()->set_node(newcomer);
+    for (RingWorld::Index node = 0; node < 3 && is_forgotten; ++node) EXPECT_TRUE(bed.ask(node, forget));
+    bed.wait(30s);
+    ASSERT_EQ(bed.shards(), "rrr");
+    EXPECT_THAT(bed.service(2).leave_obstacle(), testing::HasSubstr("too few nodes remain"));
+    wire::Request request;
+    request.mutable_leave()->set_step(wire::LeaveRequest::BEGIN);
+    request.mutable_leave()->set_force(true);
+    ASSERT_TRUE(bed.ask(2, request));
+    bed.wait(10s);
+    EXPECT_EQ(bed.shards(), "rr");
+  }
+}
+
 TEST(Repair, ComesBeforeTheReleaseOfAllOtherReplicas) {
   for (RingWorld::Index rotten = 0; rotten < 3; ++rotten) {
     SCOPED_TRACE(rotten);

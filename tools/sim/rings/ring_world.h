@@ -156,6 +156,7 @@ class RingWorld {
   const Node* node(Index index) const;
   bool serving(Index index) const;
   bool leaving(Index index) const { return slots_.at(index)->leaving; }
+  bool is_forced_to_leave(Index index) const { return leaving(index) && slots_.at(index)->force == Force::yes; }
   bool gone(Index index) const { return slots_.at(index)->gone; }
   /// Somebody has not joined yet, or is to leave and has not left.
   bool comes_or_goes() const;

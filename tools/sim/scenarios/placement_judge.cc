@@ -11,10 +11,13 @@
 namespace chordfs {
 
 namespace {
-/// A node that leaves does not wait for a holder that is out and that no other node can replace.
-std::size_t replicas_possible(const PlacementTable& table, const std::string& block) {
+/// A node that is forced to leave does not wait for a holder that is out and that no other node can replace.
+std::size_t replicas_possible(const RingWorld& ring, const PlacementTable& table, const std::string& block) {
   const auto holders = table.row_of(block).holders();
-  const auto leaves = [&](NodeIndex node) { return table.nodes[node].state() == wire::Roster::LEAVING; };
+  const auto leaves = [&](NodeIndex node) {
+    const auto index = ring.index_of(table.nodes[node].peer());
+    return table.is_leaving(node) && index && ring.is_forced_to_leave(*index);
+  };
   if (std::ranges::none_of(table.row_of(block).listed().subspan(holders.size()), leaves)) return kReplicasMax;
   const auto present = std::ranges::count_if(holders, [&](NodeIndex node) { return !table.is_out(node); });
   return std::max(static_cast<std::size_t>(present), write_quorum(holders.size()));
@@ -112,7 +115,7 @@ void PlacementJudge::look() {
     std::size_t possible = damaged_.contains(block) ? 1 : kReplicasMax;
     for (const auto node : serving) {
       const auto& known = ring_.node(node)->block_service()->tables().known(id);
-      if (known) possible = std::min(possible, replicas_possible(*known, block));
+      if (known) possible = std::min(possible, replicas_possible(ring_, *known, block));
     }
     if (shards.has_fragments()) possible = std::min(possible, weakest_layout_);
     // A conversion may end on the word of a disk that was destroyed just afterwards.

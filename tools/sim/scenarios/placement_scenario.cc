@@ -130,6 +130,11 @@ class PlacementScenario {
   /// A leave needs another node for each fragment.
   bool has_node_to_spare() { return ring_.members().size() > std::max(widest_, std::size_t{3}) + broken_ssds_; }
 
+  /// P2 demands more of a leave that is not forced.
+  void ask_to_leave(RingWorld::Index node) {
+    ring_.leave(node, node % 2 == 0 ? RingWorld::Force::no : RingWorld::Force::yes);
+  }
+
   /// A wide code needs every node, so its class gets the tag that the first disks have.
   void add_class() {
     class_tag_ = codes_ || ring_.options().further_disks == 0 ? kHddTag : kSsdTag;
@@ -301,7 +306,7 @@ class PlacementScenario {
     rules.leave = [this](SimHost& host) {
       if (ring_.members().size() > 4 && has_node_to_spare() && !ring_.comes_or_goes() &&
           ring_.may_leave(ring_.index_of(host)))
-        ring_.leave(ring_.index_of(host));
+        ask_to_leave(ring_.index_of(host));
     };
     rules.harm_disk = [this](SimHost& host, const Fault&) {
       reweigh(ring_.index_of(host));
@@ -375,7 +380,7 @@ class PlacementScenario {
     const auto leaver = any_node();
     if (!has_redundancy() || !has_node_to_spare() || !ring_.may_leave(leaver)) return;
     for_all_disks({.put_file = 3s});
-    ring_.leave(leaver);
+    ask_to_leave(leaver);
     ring_.world().run_for(2s);
     const auto other = any_node();
     if (other != leaver) ring_.host(other).crash();
