@@ -88,7 +88,8 @@ void take_status(ClusterNode& node, const wire::Status& status) {
   }
   node.answers = true;
   node.is_replaced = false;
-  node.state = status.leaving() ? NodeState::leaving : NodeState::in;
+  // Only the roster takes an evicted node back: it may answer this machine, and reach no other node.
+  if (node.state != NodeState::out) node.state = status.leaving() ? NodeState::leaving : NodeState::in;
   node.has_failed_disk =
       std::ranges::any_of(status.blocks().disks(), [](const auto& disk) { return !disk.failure().empty(); });
   node.weight = status.blocks().weight();
@@ -258,7 +259,7 @@ RingSpace space_of(const std::vector<wire::Status>& statuses, ClassNumber number
       trash += covers_disks(whole.classes, number, other) ? usage_in(status.blocks(), other).trash_bytes() : 0;
   }
   auto map = whole.for_class(number);
-  std::erase_if(map.nodes, [](const ClusterNode& node) { return !node.answers; });
+  std::erase_if(map.nodes, [](const ClusterNode& node) { return !node.answers || node.state == NodeState::out; });
   space.bytes_total = map.what_fits(map.layout, &ClusterNode::total);
   space.bytes_free = std::min(map.what_fits(map.layout, &ClusterNode::free) + trash, space.bytes_total);
   return space;

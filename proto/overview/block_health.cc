@@ -13,13 +13,15 @@
 namespace chordfs {
 
 bool BlockHealth::Row::operator<(const Row& other) const {
-  return std::tie(holders, complete, sources, is_reachable, ineligible) <
-         std::tie(other.holders, other.complete, other.sources, other.is_reachable, other.ineligible);
+  return std::tie(holders, complete, sources, is_reachable, has_sole_voter, ineligible) <
+         std::tie(other.holders, other.complete, other.sources, other.is_reachable, other.has_sole_voter,
+                  other.ineligible);
 }
 
 BlockHealth::BlockHealth(const PlacementTable& table,
-                         const std::map<std::string, const wire::BlockStatus::Survey*>& said)
-    : layout_(table.layout), is_default_class_(table.id.is_default()) {
+                         const std::map<std::string, const wire::BlockStatus::Survey*>& said,
+                         const std::string& sole_voter)
+    : layout_(table.layout) {
   std::vector<Buckets> lacking(table.nodes.size()), moving(table.nodes.size());
   std::vector<std::string> names;
   std::vector<bool> is_current;
@@ -35,6 +37,10 @@ BlockHealth::BlockHealth(const PlacementTable& table,
     lacking[index] |= buckets_in(row->lacking());
     moving[index] = buckets_in(row->moving());
     has_lost_blocks_ = has_lost_blocks_ || row->has_lost_blocks();
+    // A node that only the surveyor has missed can still supply the block.
+    if (row->has_unreachable_blocks() && is_current.back() &&
+        std::ranges::any_of(row->silent(), [&](const auto& silent) { return !said.contains(silent); }))
+      has_unreachable_blocks_ = true;
     for (const auto& owed : row->owed())
       if (const auto holder = table.index_of(owed.node()); holder != PlacementTable::kNobody)
         lacking[holder] |= buckets_in(owed.buckets());
@@ -50,6 +56,7 @@ BlockHealth::BlockHealth(const PlacementTable& table,
       else
         row.complete.push_back(holder);
       if (!lacks && table.nodes[holder].is_ineligible()) row.ineligible.push_back(holder);
+      row.has_sole_voter = row.has_sole_voter || names[holder] == sole_voter;
       is_being_filled = is_being_filled || (!lacks && moving[holder][bucket]);
     }
     // A holder of fragments may have been a holder of replicas before.
@@ -149,8 +156,8 @@ int BlockHealth::replicas_without(const Row& row, const std::vector<bool>& gone)
 }
 
 int BlockHealth::spare_holders(const Row& row, const std::vector<bool>& gone) const {
-  // One of two holders is enough only if it is the arc's only voter, and the holders of a class need not vote at all.
-  const auto quorum = row.holders == 2 && !is_default_class_ ? row.holders : write_quorum(row.holders);
+  // As in BlockWriter::is_quorum, one of two holders is enough only if it is the arc's only voter.
+  const auto quorum = row.holders == 2 && !row.has_sole_voter ? row.holders : write_quorum(row.holders);
   const auto useless =
       std::ranges::count_if(row.ineligible, [&](NodeIndex node) { return !gone[node] && answers_[node]; });
   return replicas_without(row, gone) - static_cast<int>(useless) - static_cast<int>(quorum);
@@ -182,7 +189,7 @@ bool BlockHealth::has_all(std::size_t wanted) const {
 }
 
 bool BlockHealth::is_unreachable() const {
-  return !std::ranges::all_of(rows_, &Row::is_reachable);
+  return has_unreachable_blocks_ || !std::ranges::all_of(rows_, &Row::is_reachable);
 }
 
 Transfers transfers_of(const std::vector<wire::Status>& statuses) {

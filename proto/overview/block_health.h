@@ -18,7 +18,9 @@ namespace chordfs {
 class BlockHealth {
  public:
   /// `said` has the rows of this table by the identity of each node that answers. A row is null if the node has none.
-  BlockHealth(const PlacementTable& table, const std::map<std::string, const wire::BlockStatus::Survey*>& said);
+  /// `sole_voter` is named as in NodeHealth, and is empty if the arc has several voters.
+  BlockHealth(const PlacementTable& table, const std::map<std::string, const wire::BlockStatus::Survey*>& said,
+              const std::string& sole_voter = {});
 
   /// Returns how many further nodes may be lost, besides `nodes`, while every bucket keeps a majority of its replicas,
   /// and enough fragments to be read. It is negative if one has not. Nodes are named as in NodeHealth.
@@ -27,7 +29,7 @@ class BlockHealth {
   int margin_without(const std::set<std::string>& nodes) const;
   /// Returns true if every bucket has all its fragments and replicas, and at least `wanted` of these.
   bool has_all(std::size_t wanted) const;
-  /// Returns true if too few nodes of some bucket answer to read it.
+  /// Returns true if too few nodes of some bucket answer to read it, or if those that answer cannot supply a block.
   bool is_unreachable() const;
   /// Returns true if the loss of these nodes would leave a bucket that needs one of them without service.
   bool needs(const std::set<std::string>& nodes) const;
@@ -44,7 +46,8 @@ class BlockHealth {
     Nodes complete = {};
     Nodes sources = {};  ///< These former holders stand in for holders that are being filled.
     bool is_reachable = false;
-    Nodes ineligible = {};  ///< These are among `complete`, but take no new blocks.
+    bool has_sole_voter = false;  ///< One of its holders is the arc's only voter.
+    Nodes ineligible = {};        ///< These are among `complete`, but take no new blocks.
     bool operator<(const Row& other) const;
   };
 
@@ -72,7 +75,7 @@ class BlockHealth {
   std::set<Stripe> stripes_;
   Layout layout_;
   std::set<std::string> incomplete_;
-  bool is_default_class_ = true, is_moving_ = false, has_lost_blocks_ = false;
+  bool has_unreachable_blocks_ = false, is_moving_ = false, has_lost_blocks_ = false;
 };
 
 struct Transfers {

@@ -203,6 +203,8 @@ std::string_view name_of(NodeHealth::State state);
 std::string_view name_of(ArcHealth::Copies copies);
 /// Returns what an arc needs to serve: "a majority", and under an erasure code enough fragments.
 std::string_view quorum_text(const Health& health);
+/// Returns "files of class cold" if only blocks of other classes than the default are unavailable, and else nothing.
+std::string unavailable_classes_text(const Health& health);
 /// "1 arc", "3 arcs"
 std::string arcs_text(std::size_t count);
 

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "proto/base/text/printable.h"
 #include "proto/client/whole_ring.h"
 #include "proto/overview/health.h"
 #include "proto/rpc/endpoint.h"
@@ -22,6 +23,31 @@ constexpr Duration kElectionMax = 15s;
 /// A node whose first disk hangs has withdrawn from the ring, and what it says of its replicas is out of date.
 void drop_stalled(std::vector<wire::Status>& statuses) {
   std::erase_if(statuses, [](const wire::Status& status) { return status.stalled_milliseconds() > 0; });
+}
+
+bool answers_though_evicted(const ClusterNode& node) {
+  return node.answers && node.state == ClusterNode::State::out;
+}
+
+/// An evicted node may reach no other, and would blame them all.
+void drop_suspicions_of_evicted(const ClusterMap& map, std::vector<wire::Status>& statuses) {
+  for (auto& status : statuses) {
+    if (!answers_though_evicted(*map.find(status.peer().node()))) continue;
+    status.clear_suspected();
+    status.clear_suspected_for();
+  }
+}
+
+void add_evicted_nodes(Health& health) {
+  for (const auto& node : health.map.nodes) {
+    if (!answers_though_evicted(node) || node.is_fenced) continue;
+    const auto name = printable(node.at.text());
+    health.partial_failures.push_back(
+        {.kind = PartialFailure::Kind::broken_link,
+         .node = name,
+         .text = name + " runs, but is evicted",
+         .advice = "unless it has just returned, check its connections to and from the other nodes"});
+  }
 }
 
 ArcHealth::Member member_of(const wire::Status::Arc::Member& said) {
@@ -134,7 +160,10 @@ NodeHealth node_health_of(const ClusterNode& node) {
 void add_nodes(Health& health, const std::vector<wire::Status>& statuses) {
   auto counted = counted_on(statuses);
   for (const auto& status : statuses) {
-    auto& node = health.nodes.emplace_back(node_health_of(*health.map.find(status.peer().node())));
+    const auto& mapped = *health.map.find(status.peer().node());
+    auto& node = health.nodes.emplace_back(node_health_of(mapped));
+    node.leaving = status.leaving();
+    if (answers_though_evicted(mapped)) node.state = NodeHealth::State::suspect;
     // Nodes are suspected by address, and this one may have taken that of a lost node.
     const auto had_address = [&](const auto& one) {
       return one.second == node.at && one.first != status.peer().node();
@@ -276,6 +305,11 @@ void add_awaited(Health& health, const PlacementTable& table,
   }
 }
 
+std::string sole_voter_of(const ArcHealth& arc) {
+  if (std::ranges::count(arc.members, false, &ArcHealth::Member::learner) != 1) return {};
+  return std::ranges::find(arc.members, false, &ArcHealth::Member::learner)->node;
+}
+
 void add_placement(Health& health, const std::vector<wire::Status>& statuses) {
   using Surveys = std::map<std::string, const wire::BlockStatus::Survey*>;
   Surveys none;
@@ -310,7 +344,7 @@ void add_placement(Health& health, const std::vector<wire::Status>& statuses) {
       if (!table) continue;
       const auto& surveys = said.try_emplace(id, none).first->second;
       (id.is_default() ? arc.blocks : arc.classes[id.storage_class() - 1].blocks) =
-          std::make_shared<const BlockHealth>(*table, surveys);
+          std::make_shared<const BlockHealth>(*table, surveys, sole_voter_of(arc));
       arc.is_planned = arc.is_planned && all_listed && table->roster >= roster;
       add_awaited(health, *table, surveys);
     }
@@ -338,6 +372,7 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, std::vector<wire::Status>
                 .parts = {},
                 .map = ClusterMap::of(statuses)};
   drop_stalled(statuses);
+  drop_suspicions_of_evicted(health.map, statuses);
   add_nodes(health, statuses);
   add_lost_nodes(health);
   health.replicas = replicas_in(statuses);
@@ -374,6 +409,7 @@ Health health_of(const Uuid& ring, const ArcMap& arcs, std::vector<wire::Status>
   for (const auto& node : health.lost) addresses.insert(node.at.text());
   health.partial_failures = partial_failures_of(statuses, addresses);
   add_broken_links(health);
+  add_evicted_nodes(health);
   return health;
 }
 
@@ -405,6 +441,8 @@ bool is_between_leaders(const Health& health) {
     return std::ranges::any_of(arc.members, [](const auto& member) { return member.live && member.lacks_blocks; });
   };
   if (std::ranges::any_of(health.arcs, lacks_blocks)) return true;
+  // The roster takes a moment to readmit a node that has returned.
+  if (std::ranges::any_of(health.map.nodes, answers_though_evicted)) return true;
   // At a new epoch the holders take a moment to compare their buckets.
   const auto is_unsure = [](const ArcHealth& arc) {
     return !arc.is_planned ||

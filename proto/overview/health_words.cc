@@ -1,4 +1,5 @@
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <boost/json/array.hpp>
@@ -41,6 +42,19 @@ std::string_view name_of(ArcHealth::Copies copies) {
 
 std::string_view quorum_text(const Health& health) {
   return health.has_fragments() ? "a majority or enough fragments" : "a majority";
+}
+
+std::string unavailable_classes_text(const Health& health) {
+  const auto is_unavailable = [&](ClassNumber number) {
+    return std::ranges::any_of(health.arcs, [&](const ArcHealth& arc) {
+      return arc.only(number).copies(health.wanted()) == ArcHealth::Copies::no_majority;
+    });
+  };
+  if (is_unavailable(kDefaultClass)) return {};
+  std::vector<std::string> names;
+  for (ClassNumber number = 1; number < health.classes.size(); ++number)
+    if (health.classes[number].has_data && is_unavailable(number)) names.push_back(health.classes[number].name);
+  return names.empty() ? "" : fmt::format("files of class {}", fmt::join(names, " and "));
 }
 
 std::string arcs_text(std::size_t count) {
@@ -97,6 +111,8 @@ std::vector<std::string> what_may_be_lost(const Health& health) {
   int can_lose = health.can_lose();
   if (can_lose > 0) {
     lines.push_back(fmt::format("you can lose any {} now", count_text(static_cast<std::size_t>(can_lose), "node")));
+  } else if (const auto files = unavailable_classes_text(health); !files.empty()) {
+    lines.push_back(files + " may fail until more nodes are back; metadata and other classes are available");
   } else if (without > 0 && health.full() > 0 && std::ranges::all_of(health.nodes, &NodeHealth::answers)) {
     lines.push_back(fmt::format("{} cannot be read or changed until the disks have free space", arcs_text(without)));
   } else if (without > 0) {

@@ -140,7 +140,9 @@ RingView view_of(const RingLook& look, const ArcMap& arcs) {
   for (const auto& status : statuses) {
     if (status.stalled_milliseconds() > 0) continue;
     view.nodes.push_back(row_of(status));
-    view.nodes.back().is_in_maintenance = map.find(status.peer().node())->maintenance_left.has_value();
+    const auto& mapped = *map.find(status.peer().node());
+    view.nodes.back().is_in_maintenance = mapped.maintenance_left.has_value();
+    if (mapped.state == ClusterNode::State::out) view.nodes.back().state = "evicted";
     for (const auto& arc : status.arcs())
       if (replica_role(arc) == ReplicaRole::leader && arc.arc() < arcs.count()) view.led.insert(arc.arc());
   }

@@ -48,7 +48,7 @@ TEST_F(BlockHealthTest, ANodeThatReachesFewOthersCostsOneFragment) {
 }
 
 TEST(BlockHealthOfAClass, CountsOnlyHoldersThatTakeNewBlocks) {
-  const auto tolerance = [](TableId id, std::uint64_t holders, bool has_ineligible) {
+  const auto tolerance = [](TableId id, std::uint64_t holders, bool has_ineligible, std::uint64_t sole_voter = 0) {
     std::vector<wire::Peer> peers(holders);
     for (std::uint64_t i = 0; i < holders; ++i) peers[i].set_node(Uuid(i + 1, 1).bytes());
     auto table = first_table(id, peers);
@@ -57,12 +57,14 @@ TEST(BlockHealthOfAClass, CountsOnlyHoldersThatTakeNewBlocks) {
     survey.set_epoch(table.epoch);
     std::map<std::string, const wire::BlockStatus::Survey*> said;
     for (const auto& peer : peers) said[peer.node()] = &survey;
-    return BlockHealth(table, said).tolerance_without({});
+    return BlockHealth(table, said, sole_voter == 0 ? "" : Uuid(sole_voter, 1).hex()).tolerance_without({});
   };
   EXPECT_EQ(tolerance({0, 1}, 3, false), 1);
   EXPECT_EQ(tolerance({0, 1}, 3, true), 0);
   EXPECT_EQ(tolerance({0, 1}, 2, false), 0);
-  EXPECT_EQ(tolerance(0, 2, false), 1);
+  EXPECT_EQ(tolerance(0, 2, false, 1), 1);
+  EXPECT_EQ(tolerance(0, 2, false, 3), 0) << "the only voter is no holder";
+  EXPECT_EQ(tolerance(0, 2, false), 0) << "with several voters a put needs both holders";
 }
 
 TEST(BlockHealthOfAClass, ASingleReplicaIsUnreachableWhileItsNewHolderIsEmpty) {

@@ -1,5 +1,6 @@
 // What nodes say of their blocks. The alerts and the check before a maintenance rest on it.
 #include "proto/client/routing/holders.h"
+#include "proto/overview/health.h"
 #include "tests/sim/blocks/block_bed.h"
 #include "tests/sim/blocks/refusal.h"
 
@@ -33,6 +34,28 @@ TEST(BlockReport, CountsArcsThatLackFragmentsUntilTheRepair) {
   bed.wait(10s);
   EXPECT_TRUE(std::ranges::any_of(bed.ring.serving_nodes(),
                                   [&](auto each) { return bed.status(each).surveys(0).has_lost_blocks(); }));
+}
+
+TEST(BlockReport, CallsAnArcUnavailableWhileOnlyASilentNodeCanSupplyABlock) {
+  for (const auto layout : {Layout(), BlockBed::kCode}) {
+    SCOPED_TRACE(layout.text());
+    BlockBed bed(layout);
+    bed.write_file();
+    const auto unavailable = [&] {
+      bed.wait(15s);
+      const auto health = bed.call(bed.near, [](FileSystem& files) { return look_at_health(ring_client_of(files)); });
+      return health.value().count(ArcHealth::Copies::no_majority);
+    };
+    bed.ring.host(2).power_off();
+    EXPECT_EQ(unavailable(), 0U);
+    bed.damage(0);
+    if (!layout.is_coded()) bed.damage(1);
+    EXPECT_NE(bed.get_from(0), Errc::ok);
+    EXPECT_EQ(unavailable(), 1U);
+    bed.reboot(2);
+    EXPECT_EQ(unavailable(), 0U);
+    EXPECT_EQ(bed.get_from(0), Errc::ok);
+  }
 }
 
 TEST(BlockReport, VouchesForNothingBetweenDamageAndTheNextSurvey) {

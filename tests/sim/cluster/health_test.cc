@@ -322,6 +322,13 @@ TEST_F(CodedReports, AMissingFragmentUsesUpTheParity) {
   }
 }
 
+TEST_F(CodedReports, OneOfTwoHoldersIsNoQuorumWhileTheArcHasThreeVoters) {
+  table_.layout = {};
+  table_.rows.fill(BucketRow(std::vector<NodeIndex>{0, 1}, {}, {}, 1));
+  EXPECT_EQ(health().can_lose(), 0);
+  EXPECT_TRUE(needs(1));
+}
+
 TEST_F(CodedReports, FragmentsOfAnEarlierCodeCountWithTheirOwnMargin) {
   survey(3).add_margins("");
   survey(3).add_margins(bucket_);

@@ -1,5 +1,6 @@
 #include "tools/cli/reports/health.h"
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -394,6 +395,57 @@ TEST_F(HealthTest, MayStopIfEveryArcKeepsItsMajority) {
   auto second = advice(health(), {identity(2)});
   EXPECT_EQ(second.broken, 1U);
   EXPECT_THAT(second.waited_for, ElementsAre(Endpoint{"10.0.0.1", 6003}));
+}
+
+TEST_F(HealthTest, ANodeThatOnlyThisMachineMissesMayNotStopLikeADeadOne) {
+  nodes(3);
+  lead_all({1, 2, 3});
+  of(1, 0, 1).set_complete(false);
+  statuses.pop_back();
+  const auto answer = [this] {
+    const auto seen = health();
+    const std::vector chosen{find_in(seen, "10.0.0.1:6003").value()};
+    EXPECT_EQ(chosen[0].state, State::down);
+    const auto advised = advice_on(seen, chosen);
+    return fmt::format("{}: {}", advised.may(), advice_text(seen, chosen, advised));
+  };
+  EXPECT_THAT(answer(), StartsWith("false: 10.0.0.1:6003 cannot stop"));
+  statuses[0].add_suspected("10.0.0.1:6003");
+  statuses[0].add_suspected_for(5000);
+  EXPECT_THAT(answer(), StartsWith("true: 10.0.0.1:6003 is down already"));
+}
+
+TEST_F(HealthTest, AnEvictedNodeThatAnswersIsNamedAndIsNoMember) {
+  nodes(4);
+  lead_all({1, 2, 4});
+  auto& roster = *statuses[0].mutable_roster();
+  roster.set_number(1);
+  for (int n = 1; n <= 4; ++n) *roster.add_nodes()->mutable_peer() = peer(n);
+  roster.mutable_nodes(2)->set_state(wire::Roster::OUT);
+  for (const int n : {1, 2, 4}) statuses[2].add_suspected(fmt::format("10.0.0.1:600{}", n));
+  EXPECT_THAT(text(), StartsWith("IMPAIRED: 10.0.0.1:6003 runs, but is evicted"));
+  EXPECT_THAT(text(), HasSubstr("3 up, 1 suspect, 0 down\n  10.0.0.1:6003 "));
+  const auto before = health().map;
+  auto after = before;
+  after.find(peer(4).node())->state = ClusterNode::State::leaving;
+  EXPECT_EQ(check_shrinking(before, after, StoredBytes()).code(), Errc::not_permitted);
+}
+
+TEST_F(HealthTest, AClassWithoutItsNodesIsNamedInsteadOfTheArcs) {
+  nodes(3);
+  lead_all({1, 2, 3});
+  auto seen = health();
+  PlacementTable table{.id = {0, 1}};
+  table.nodes.add(peer(4));
+  table.rows.fill(BucketRow(std::vector<NodeIndex>{0}, {}, {}, 1));
+  const auto blocks = std::make_shared<BlockHealth>(BlockHealth(table, {}));
+  seen.arcs[0].classes.push_back({.number = 1, .wanted = 1, .has_data = true, .blocks = blocks});
+  seen.classes = {{.name = "default", .has_data = true}, {.name = "solo", .has_data = true}};
+  EXPECT_EQ(verdict_line(seen), "UNAVAILABLE: some files of class solo cannot be read");
+  EXPECT_THAT(faults_of(seen), ElementsAre("some files of class solo cannot be read"));
+  EXPECT_THAT(text_of(seen, Filling()), Not(HasSubstr("changed")));
+  seen.arcs[1].led = false;
+  EXPECT_THAT(verdict_line(seen), StartsWith("UNAVAILABLE: 2 of 4 arcs cannot be read or changed"));
 }
 
 TEST_F(HealthTest, ALearnerMayStopAlways) {

@@ -35,7 +35,7 @@ void add_ring(Program& program) {
           {.name = "ring",
            .what = "Shows the nodes of the ring, and the circle",
            .example = "chordfs ring --via 6000",
-           .json = "one object: ring, arcs, arcs_served, nodes[node, endpoint, version, state (up, leaving),\n"
+           .json = "one object: ring, arcs, arcs_served, nodes[node, endpoint, version, state (up, leaving, evicted),\n"
                    "positions[index, id, share], arcs (that it leads), copies, arcs_moving, blocks, inodes, "
                    "file_bytes, store_bytes, free_bytes, full, zone, host,\n"
                    "weight (bytes of blocks that it can hold), block_bytes, disks[as in chordfs disk ls], maintenance "

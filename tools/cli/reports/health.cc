@@ -98,7 +98,9 @@ std::vector<std::string> faults_of(const Health& health) {
   }
   if (const auto lost = health.transfers.lost_blocks; lost > 0)
     faults.push_back(count_text(lost, "block") + " cannot be read");
-  if (const auto arcs = health.count(ArcHealth::Copies::no_majority); arcs > 0)
+  if (const auto files = unavailable_classes_text(health); !files.empty())
+    faults.push_back("some " + files + " cannot be read");
+  else if (const auto arcs = health.count(ArcHealth::Copies::no_majority); arcs > 0)
     faults.push_back(arcs_text(arcs) + " cannot be read or changed");
   if (!faults.empty()) return faults;
   if (const auto arcs = health.count(ArcHealth::Copies::majority) - health.choosing();
@@ -109,6 +111,8 @@ std::vector<std::string> faults_of(const Health& health) {
 }
 
 std::string verdict_line(const Health& health) {
+  if (const auto files = unavailable_classes_text(health); !files.empty())
+    return fmt::format("UNAVAILABLE: some {} cannot be read", files);
   if (const auto arcs = health.count(ArcHealth::Copies::no_majority); arcs > 0)
     return fmt::format("UNAVAILABLE: {} of {} cannot be read or changed, so files with metadata or blocks there fail",
                        arcs, arcs_text(health.arcs.size()));
