@@ -75,9 +75,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC's -Wshadow would also reject a parameter that is named after the member which it initializes. In a unity build it takes
   # every source for a header, and so warns of each coroutine that holds a lambda.
   target_compile_options(chordfs_options INTERFACE -Wshadow=local -Wno-subobject-linkage)
-  # These warnings come from the optimizer, which reports paths that cannot be taken in the inlined code of Boost and libstdc++.
-  target_compile_options(chordfs_options INTERFACE -Wno-array-bounds -Wno-dangling-pointer -Wno-maybe-uninitialized
-    -Wno-stringop-overflow -Wno-stringop-overread)
+  # The optimizer takes a local that an intrusive list links, and that unlinks itself, for a dangling pointer.
+  target_compile_options(chordfs_options INTERFACE -Wno-dangling-pointer)
   # A unit takes a fifteenth less time if the compiler does not collect garbage below 2 GiB.
   target_compile_options(chordfs_options INTERFACE --param=ggc-min-heapsize=2097152)
 else()
