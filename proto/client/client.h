@@ -192,8 +192,11 @@ class Client {
   /// Returns when the calling task, which has waited for the arc `since`, is to give up. Its earlier waits in the same
   /// outage count too, so that one call of a program does not wait for the timeout several times.
   virtual awaitable<Time> give_up_at(ArcNumber /*arc*/, Time since) { co_return since + timeout_; }
-  /// Returns true if some arc has lately left a call without an answer, and has not answered since.
-  virtual bool has_outage() const { return false; }
+  /// Returns true while a put waits for holders, or if some arc has lately left a call without an answer, and has not
+  /// answered since.
+  virtual bool has_outage() const { return waiting_puts_ > 0; }
+  void begin_wait_for_holders() { ++waiting_puts_; }
+  void end_wait_for_holders() { --waiting_puts_; }
   /// Returns true while the replies of several nodes are late, so that requests which can wait should.
   virtual bool is_overloaded() { return false; }
 
@@ -312,6 +315,7 @@ class Client {
   std::uint64_t next_block_ = 1, next_ino_ = 0;
   std::deque<std::weak_ptr<const std::uint64_t>> block_holds_;  ///< Their numbers rise.
   Duration timeout_{};
+  std::size_t waiting_puts_ = 0;
   bool is_transient_ = false;
   bool is_fenced_at_lapse_ = false;
 };

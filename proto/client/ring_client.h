@@ -57,7 +57,7 @@ class RingClient : public Client {
   bool has_quotas() const override { return router_.has_quotas(); }
   bool has_mirrors() const override { return router_.has_mirrors(); }
   awaitable<Time> give_up_at(ArcNumber arc, Time since) override { return router_.give_up_at(arc, since); }
-  bool has_outage() const override { return router_.has_outage(); }
+  bool has_outage() const override { return Client::has_outage() || router_.has_outage(); }
   bool is_overloaded() override { return router_.health().is_overloaded(); }
   awaitable<Result<Location>> locate(Id id) override { return router_.locate(id); }
   awaitable<Result<std::vector<wire::Status>>> walk(bool with_blocks) override;

@@ -8,6 +8,7 @@
 #include <boost/asio/this_coro.hpp>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "fuse/fs/ino.h"
 #include "proto/base/activity.h"
@@ -19,6 +20,10 @@ namespace chordfs::fs {
 class PutRetry {
  public:
   PutRetry(Client& client, Ino ino) : client_(client), ino_(ino), begun_(client.runtime().now()) {}
+  ~PutRetry() {
+    if (is_waiting_) client_.end_wait_for_holders();
+  }
+  PutRetry(const PutRetry&) = delete;
 
   /// Returns the identifier for the next attempt, or nothing if the error is final. It suspends only before it returns
   /// `block` itself.
@@ -29,6 +34,7 @@ class PutRetry {
     auto& runtime = client_.runtime();
     const auto state = co_await asio::this_coro::cancellation_state;
     if (runtime.now() >= task_begun(runtime, state).value_or(begun_) + client_.timeout()) co_return std::nullopt;
+    if (!std::exchange(is_waiting_, true)) client_.begin_wait_for_holders();
     const auto waiting = waits_for(runtime, state, [] { return "the holders of a block"; });
     co_await runtime.sleep(runtime.jitter(kPause));
     // Each pause allows one more identifier.
@@ -58,6 +64,7 @@ class PutRetry {
   const Ino ino_;
   const Time begun_;
   int tried_ = 1;
+  bool is_waiting_ = false;
 };
 
 }  // namespace chordfs::fs

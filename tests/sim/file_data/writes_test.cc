@@ -168,10 +168,12 @@ TEST(BlockHolders, ThatRefuseAtOnceAreAwaitedUntilTheTimeout) {
     const auto copied = mount.start(mount.files.copy(mount.source, 0, mount.handle, 0, ScriptedMount::kUnit));
     EXPECT_TRUE(mount.run(mount.pause(9s)));
     EXPECT_EQ(*copied, Errc::cancelled);
+    EXPECT_TRUE(mount.client.has_outage()) << "signals end a wait only in an outage";
     EXPECT_TRUE(mount.run(mount.pause(3s)));
     mount.heal();
     EXPECT_TRUE(mount.run(mount.pause(2s)));
     EXPECT_EQ(*copied, timeout == kNoTimeout ? Errc::ok : Errc::unavailable);
+    EXPECT_FALSE(mount.client.has_outage());
   }
 }
 
