@@ -254,20 +254,26 @@ awaitable<void> Compactor::drop(std::string block) {
   std::ignore = co_await core_.client.drop_blocks(table, std::vector(1, block));
 }
 
+/// Repeats `attempt` with other identifiers while that may help. Afterwards `block` is the last one that was tried.
+template <class Attempt>
+std::invoke_result_t<Attempt> Compactor::store(Ino ino, ClassNumber storage_class, std::string& block,
+                                               Attempt attempt) {
+  for (PutRetry retry(core_.client, ino);;) {
+    auto stored = co_await attempt();
+    if (stored) co_return stored;
+    auto next = co_await retry.next(block, storage_class, stored.code());
+    if (!next) co_return stored;
+    if (*next != block) core_.tasks.spawn("drop a refused block", drop(std::exchange(block, *std::move(next))));
+  }
+}
+
 awaitable<Result<std::optional<std::string>>> Compactor::copy_block(Ino ino, ClassNumber storage_class,
                                                                     const wire::Extent& source) {
   auto block = core_.client.new_block(ino, storage_class);
-  for (PutRetry retry(core_.client, ino);;) {
-    const auto crc = co_await core_.client.copy_block(block, source.block(), 0, source.block_length());
-    if (crc) {
-      REACHED_IF(*crc == source.block_crc(), "nodes copy a block");
-      if (*crc == source.block_crc()) co_return std::optional(std::move(block));
-      break;
-    }
-    auto next = co_await retry.next(block, storage_class, crc.code());
-    if (!next) co_return crc.error();
-    if (*next != block) core_.tasks.spawn("drop a refused block", drop(std::exchange(block, *std::move(next))));
-  }
+  const auto attempt = [&] { return core_.client.copy_block(block, source.block(), 0, source.block_length()); };
+  CO_TRY(const auto crc, co_await store(ino, storage_class, block, attempt));
+  REACHED_IF(crc == source.block_crc(), "nodes copy a block");
+  if (crc == source.block_crc()) co_return std::optional(std::move(block));
   co_await drop(std::move(block));
   co_return std::optional<std::string>();
 }
@@ -278,18 +284,12 @@ awaitable<Result<wire::Extent>> Compactor::pack(Ino ino, ClassNumber storage_cla
   copy.set_block(core_.client.new_block(ino, storage_class));
   copy.set_block_length(static_cast<std::uint32_t>(contents.size()));
   copy.set_block_crc(crc32c(contents.view()));
-  auto& block = *copy.mutable_block();
-  for (PutRetry retry(core_.client, ino);;) {
-    const auto stored = co_await core_.client.put_block(block, contents, copy.block_crc());
-    if (stored) co_return copy;
-    auto next = co_await retry.next(block, storage_class, stored.code());
-    if (!next) {
-      REACHED("packed block is dropped after a failed put");
-      co_await drop(block);
-      co_return stored.error();
-    }
-    if (*next != block) core_.tasks.spawn("drop a refused block", drop(std::exchange(block, *std::move(next))));
-  }
+  const auto attempt = [&] { return core_.client.put_block(copy.block(), contents, copy.block_crc()); };
+  const auto stored = co_await store(ino, storage_class, *copy.mutable_block(), attempt);
+  if (stored) co_return copy;
+  REACHED("packed block is dropped after a failed put");
+  co_await drop(copy.block());
+  co_return stored.error();
 }
 
 awaitable<Result<bool>> Compactor::rewrite(Ino ino, ClassNumber storage_class, Extents extents) {

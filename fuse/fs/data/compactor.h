@@ -80,6 +80,8 @@ class Compactor {
   awaitable<Result<bool>> rewrite_blocks(Ino ino, RangeSet::Range range, const std::set<std::string>* victims);
   awaitable<Result<bool>> rewrite(Ino ino, ClassNumber storage_class, Extents extents);
   awaitable<void> drop(std::string block);
+  template <class Attempt>
+  std::invoke_result_t<Attempt> store(Ino ino, ClassNumber storage_class, std::string& block, Attempt attempt);
   awaitable<Result<Bytes>> gather(const Extents& extents);
   enum class Outcome { done, all_dead, file_changed, other_writer };
   /// `copy` describes the new block, which has the bytes of `extents` one after the other. After an error the commit
