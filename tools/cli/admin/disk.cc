@@ -93,6 +93,14 @@ awaitable<Result<int>> list_disks(RingClient& client, std::optional<Endpoint> no
   co_return has_failure&& prints ? kFailed : kDone;
 }
 
+/// Returns why the rest of the disk's blocks cannot move, or an empty string.
+std::string drain_error(const wire::BlockStatus& node, const wire::DiskStatus& disk) {
+  // Nodes before version 0.5 send neither that nor a tag.
+  if (disk.has_tag()) return disk.drain_error();
+  const auto has_space = [](const auto& other) { return other.state() == "active" && other.free() > 0; };
+  return std::ranges::any_of(node.disks(), has_space) ? "" : "the other disks are full: add a disk";
+}
+
 awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, std::string path) {
   const AtEnd clear([] { show_status(""); });
   std::uint64_t blocks = 0, damaged = 0;
@@ -108,13 +116,10 @@ awaitable<Result<void>> wait_until_drained(RingClient& client, Endpoint node, st
       co_return Error{
           Errc::stale,
           fmt::format("{} is no longer being drained; its state is now {}: see chordfs disk ls", path, disk->state())};
-    // Nodes before version 0.5 report no drain_error.
-    if (std::ranges::none_of(disks, [](const auto& other) { return other.state() == "active" && other.free() > 0; }))
-      co_return Error{Errc::disk_full, fmt::format("{} is left on {}, and the other disks are full: add a disk",
-                                                   human(disk->block_bytes()), path)};
     if (std::exchange(blocks, disk->blocks()) != disk->blocks()) moved_at = client.runtime().now();
-    if (blocks > 0 && !disk->drain_error().empty() && client.runtime().now() >= moved_at + kDrainStalledAfter)
-      co_return Error{Errc::disk_full, fmt::format("the drain of {} has stalled: {}", path, disk->drain_error())};
+    if (const auto why = drain_error(status.blocks(), *disk);
+        blocks > 0 && !why.empty() && client.runtime().now() >= moved_at + kDrainStalledAfter)
+      co_return Error{Errc::disk_full, fmt::format("the drain of {} has stalled: {}", path, why)};
     if (std::exchange(damaged, disk->damaged()) != disk->damaged() || disk->blocks() > 0 ||
         status.blocks().repair_bytes() > 0)
       progress_at = client.runtime().now();
