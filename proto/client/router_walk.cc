@@ -31,7 +31,7 @@ struct Router::Walk {
   std::set<Endpoint> seen = {};
   std::set<std::string> out = {},
                         linked = {};  ///< The roster has evicted these, and other nodes have those as neighbours.
-  std::set<Endpoint> failed = {};
+  std::set<Endpoint> out_endpoints = {}, failed = {};
   std::deque<Endpoint> to_retry = {};  ///< These have failed once, and may be reachable through a relay.
   int asking = 0;
   std::optional<Endpoint> overloaded = {};
@@ -55,8 +55,12 @@ struct Router::Walk {
     if (status.roster().number() > request.roster()) {
       request.set_roster(status.roster().number());
       out.clear();
+      out_endpoints.clear();
       for (const auto& node : status.roster().nodes()) {
-        if (node.state() == wire::Roster::OUT) out.insert(node.peer().node());
+        if (node.state() == wire::Roster::OUT) {
+          out.insert(node.peer().node());
+          out_endpoints.insert(endpoint_of(node.peer()));
+        }
         if (node.state() != wire::Roster::FORGOTTEN) meet(endpoint_of(node.peer()));
       }
     }
@@ -66,6 +70,7 @@ struct Router::Walk {
 
   /// Returns a node that has answered, unless the ring misses `node` too.
   std::optional<Endpoint> witness_for(const Endpoint& node) const {
+    if (out_endpoints.contains(node)) return std::nullopt;
     std::optional<Endpoint> witness;
     for (const auto& [id, status] : found) {
       if (out.contains(id)) continue;
