@@ -59,7 +59,7 @@ awaitable<Result<void>> end_secondary(Site& site, Ino dir, Command command, cons
     if (command == Command::promote && mirror->has_skipped())
       return {Errc::not_permitted,
               "an entry named .snapshots is not copied, because its directory has snapshots here: remove these (see "
-              "chordfs snapshot ls), and run the command again"};
+              "chordfs snapshot ls), and run the command again. The mirror is paused until then"};
     // The failback would take the two snapshots for equal.
     if (command != Command::rm && mirror->committed().has_snapshot() && check_verdict(*mirror) &&
         !has_broken_source(*mirror) && find_hold(settings, mirror->base().id()) == nullptr) {
