@@ -121,12 +121,14 @@ step "a file stays if it would outgrow the disks that it is on"
 for name in single twin; do chordfs class create $name --disks ssd --replicas 1 --force; done
 mkdir "$m/single"
 chordfs class set /single single
-size=$(df --output=avail -B1 "$d"/?.disk-ssd | awk '{ sum += $1 } END { printf "%d", sum / 2 }')
-has_space() { [ "$(class_field single bytes_free)" -ge "$size" ]; }
+has_space() { [ "$(class_field single bytes_free)" -ge $((200 << 20)) ]; }
 wait_until "the fillers' space is free" 60 has_space
-head -c "$size" /dev/zero | dd of="$m/single/file" bs=1M iflag=fullblock conv=fsync status=none
-lacks_space() { ! has_space; }
-wait_until "the file's space is taken" 60 lacks_space
+# The blocks of the purged trash may still be leaving, so the file grows until the free space is well below its size.
+grows_large() {
+  dd if=/dev/zero of="$m/single/file" bs=1M count=16 oflag=append conv=notrunc,fsync status=none
+  [ $(($(class_field single bytes_free) * 2)) -lt "$(stat -c %s "$m/single/file")" ]
+}
+wait_until "the file takes most of the space" 120 grows_large
 fails_saying 'class fast has too little' chordfs class set /single fast
 chordfs snapshot /single before
 fails_saying 'class twin has too little' chordfs class set /single twin
