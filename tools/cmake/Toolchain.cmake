@@ -75,8 +75,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC's -Wshadow would also reject a parameter that is named after the member which it initializes. In a unity build it takes
   # every source for a header, and so warns of each coroutine that holds a lambda.
   target_compile_options(chordfs_options INTERFACE -Wshadow=local -Wno-subobject-linkage)
-  # The optimizer takes a local that an intrusive list links, and that unlinks itself, for a dangling pointer.
-  target_compile_options(chordfs_options INTERFACE -Wno-dangling-pointer)
+  # The optimizer warns wrongly of a local that unlinks itself from an intrusive list, and of the move of a small_vector.
+  target_compile_options(chordfs_options INTERFACE -Wno-dangling-pointer -Wno-stringop-overread)
   # A unit takes a fifteenth less time if the compiler does not collect garbage below 2 GiB.
   target_compile_options(chordfs_options INTERFACE --param=ggc-min-heapsize=2097152)
 else()
