@@ -105,7 +105,8 @@ awaitable<Error> Twins::watch(const Node& node) {
       looks = 0;
       continue;
     }
-    const TwinFacts other{*twin, co_await others_at(node.ring_id(), *twin)};
+    const auto others = co_await others_at(node.ring_id(), *twin);
+    const TwinFacts other{*twin, others};
     const auto verdict = decide({self_, others_of(node)}, served_at_, other, ++looks);
     const auto what = fmt::format("{} runs with the same identity, from a copy of this node's data directory",
                                   printable(twin->text()));

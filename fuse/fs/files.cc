@@ -250,8 +250,8 @@ awaitable<Result<void>> Files::close(Handle handle, std::uint64_t lock_owner) {
   const auto found = find(handle);
   const bool last = found && (*found)->inode->handles == 1;
   const Ino ino = found ? (*found)->inode->ino : 0;
-  const auto call =
-      lock_calls_.insert({{ino, lock_owner}, core_.abandoned.test_for(co_await asio::this_coro::cancellation_state)});
+  const auto state = co_await asio::this_coro::cancellation_state;
+  const auto call = lock_calls_.insert({{ino, lock_owner}, core_.abandoned.test_for(state)});
   const AtEnd end([&] { lock_calls_.erase(call); });
   // As in NFS, a reader's close neither waits for the dirty data of other handles nor reports their errors.
   Result<void> done;

@@ -5,8 +5,8 @@
 
 GCC moves every temporary and every co_await of such an expression in front of it, even out of an operand of ?:, && or ||
 that must not be evaluated. So `co_return done ? ok : co_await erase()` always erases. The temporaries in the range of a
-`for` leak if its co_await throws. And `co_await p->send(std::move(p))` moves p before it reads p. In each case a statement
-of its own is the remedy.
+`for` leak if its co_await throws, and so do the members of an aggregate that precede one. And `co_await p->send(std::move(p))`
+moves p before it reads p. In each case a statement of its own is the remedy.
 
 These forms are allowed, and tests/proto/base/await_test.cc shows that the compiler gets them right:
 
@@ -35,6 +35,7 @@ HEADS = ("if", "while", "for", "switch")
 HARMLESS = re.compile(r"""(?!co_await$)\w+|\d.*|["'].*|\.|::|[=!<>]=|[>!+?:|-]|&&|\|\|""", re.S)
 OPERAND = "GCC miscompiles this ?:, &&, || or std::move beside co_await: use a statement of its own"
 RANGE = "GCC miscompiles co_await in the range of a for: give its result a name first"
+MEMBER = "GCC leaks the earlier members of this initializer if its co_await is cancelled: give its result a name first"
 
 
 @dataclasses.dataclass
@@ -177,6 +178,8 @@ def problems_in(block: list[Token]) -> Iterator[tuple[int, str]]:
         for inner in flat([token]):
             if inner.is_block():
                 yield from problems_in(inner.inside)
+            elif inner.text == "{" and any(map(awaits, split(inner.inside, ",")[1:])):
+                yield inner.line, MEMBER
 
 
 def main(root: pathlib.Path) -> int:

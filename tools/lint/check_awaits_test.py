@@ -26,6 +26,7 @@ WRONG = [
     "co_await p->send(std::move(p));",
     "CO_TRY_VOID(co_await send({a.b.size(), std::move(a.b)}));",
     "for (const auto& entry : co_await list()) step();",
+    "const Facts facts{name, co_await count()};",
     "run([&]() -> awaitable<void> { if (a) { co_return a ? b() : co_await c(); } });",
     "switch (a) { case 1: co_await (b ? one() : other()); }",
 ]
@@ -39,6 +40,7 @@ RIGHT = [
     "co_await send(a ? b.c : 0, name());",
     "a = co_await send({.a = std::move(a), .b = std::move(b.a)}, b.c, [c = std::move(c)] { use(c); });",
     "auto x = a ? std::move(*a) : co_await other();",
+    "const Facts facts{co_await name(), count};",
     "auto&& x = co_await one();",
     "co_await each([&] { return a ? one() : other(); });",
     "co_await print(\"a ? b() : c\", '?', 1'000);  // a ? b() : c",

@@ -162,10 +162,11 @@ awaitable<Result<void>> check_not_nested(Client& client, const wire::RingSetting
   if (!is_parent) others.erase(dir);
   for (const auto other : others) {
     CO_TRY(const bool is_nested, co_await (is_parent ? lies_within : overlap)(client, dir, other));
-    if (is_nested)
-      co_return Error{Errc::invalid,
-                      fmt::format("mirrors cannot be nested, and {} is part of one: choose a directory outside of it",
-                                  printable((co_await known_path(client, other)).value_or("another directory")))};
+    if (!is_nested) continue;
+    const auto path = co_await known_path(client, other);
+    co_return Error{Errc::invalid,
+                    fmt::format("mirrors cannot be nested, and {} is part of one: choose a directory outside of it",
+                                printable(path.value_or("another directory")))};
   }
   co_return Result<void>();
 }
