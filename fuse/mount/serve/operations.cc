@@ -537,6 +537,14 @@ awaitable<void> Operations::list_xattrs(Request request, Ino ino, std::size_t ro
   request.extended(joined, room);
 }
 
+/// Returns false only if the new access ACL surely lets no further user execute the file.
+static bool may_let_more_execute(const wire::Attr& before, std::string_view value) {
+  if (before.acl() || !(before.mode() & S_IXGRP)) return true;
+  if (before.mode() & S_IXOTH) return false;
+  const auto acl = Acl::parse(value);
+  return !acl || !acl->minimal() || (acl->mode() & S_IXOTH);
+}
+
 awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name, std::string value, SetXattr how) {
   if (!co_await check_xattr_change(request, ino, name)) co_return;
   const bool access = name == kAccessAcl;
@@ -544,7 +552,7 @@ awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name
   if (access && !is_root(request)) {
     const auto before = co_await files_.get_attributes(ino);
     if (!before) co_return request.fail(before.error());
-    if (!(before->mode() & S_IXGRP)) gain = Gain::unchecked;
+    if (may_let_more_execute(*before, value)) gain = Gain::unchecked;
   }
   if (is_acl(name) && !owners().same()) {
     // setfacl would drop the entries that it has not seen. Local filesystems refuse that too, but not `setfacl -b`.

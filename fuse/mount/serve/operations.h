@@ -174,7 +174,7 @@ class Operations {
   awaitable<Result<void>> take_privileges(const Request& request, Ino ino);
   enum class Gain : std::uint8_t { none, unchecked };
   /// A set-group-ID bit that this caller may not leave on: it lacks CAP_FSETID, and is not of that group.
-  /// Where the caller's IDs are hidden, the bit stays, unless a program gains a group that the kernel has not checked.
+  /// Where the caller's IDs are hidden, the bit stays, unless users gain a group that the kernel has not checked.
   static bool foreign_set_gid(const Request& request, const wire::Attr& attr, Gain gain = Gain::none);
   awaitable<Result<wire::Attr>> set_mode(Ino ino, std::uint32_t mode);
   /// Call this after an access ACL was set. The mode that it gives, like chmod(2), takes set-group-ID from who is not

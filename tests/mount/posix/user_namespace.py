@@ -2,6 +2,7 @@
 import contextlib
 import ctypes
 import errno
+import itertools
 import os
 import pathlib
 import struct
@@ -97,6 +98,13 @@ def idmap_keeps_set_gid(namespace, top):
             path.chmod(mode)
             subprocess.run([*enter, "sh", "-ec", f"{command} {path.name}"], cwd=mapped, check=True)
             assert path.stat().st_mode & 0o7777 == wanted, f"{command} {path.name}: {path.stat().st_mode:o}"
+    # This caller uses the plain mount, and only sees the other one.
+    for entry, group in itertools.product(("o::rx", "u:9:rx"), (GROUP, GROUP + 1)):
+        (path := volume / f"plain-{entry}-{group}").touch()
+        os.chown(path, USER, group)
+        path.chmod(0o2750)
+        subprocess.run(["setfacl", "-m", entry, path.name], cwd=volume, user=USER, group=GROUP, extra_groups=[], check=True)
+        assert bool(path.stat().st_mode & 0o2000) == (group == GROUP), f"{path.name}: {path.stat().st_mode:o}"
 
 
 def idmap_is_refused(namespace, top):
