@@ -141,7 +141,7 @@ class Operations {
   /// Returns true if the kernel may have checked other owners or another mode. For a call on a descriptor it uses the
   /// cached owner, however old that is.
   bool may_have_checked_old(const Request& request, const wire::Attr& attr) const;
-  bool is_root(const Request& request) { return owners().same() && recent_uid(request) == 0; }
+  bool is_root(const Request& request);
   /// Guards what only an owner may do, where the kernel knows a former owner, or a false one (owners.h).
   awaitable<Result<void>> check_owner(const Request& request, Ino ino);
   /// Guards the change of an extended attribute, and fails the request if it returns false.

@@ -36,6 +36,11 @@ uid_t Operations::recent_uid(const Request& request) {
   return uid != kNoId ? uid : kNobody;
 }
 
+bool Operations::is_root(const Request& request) {
+  // The thread may have just dropped its privileges.
+  return owners().same() && recent_uid(request) == 0 && uid_of(request.process(), request.sent_uid()) == 0;
+}
+
 Caller Operations::caller_of(const Request& request) {
   auto caller = request.caller();
   caller.uid = owners().users.outside(recent_uid(request));
