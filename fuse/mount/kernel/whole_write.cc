@@ -4,6 +4,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <climits>
 #include <sstream>
 #include <string>
@@ -24,11 +25,12 @@ std::uint64_t file_size_limit_of(pid_t thread) {
   return std::istringstream(limits.substr(line + kName.size())) >> limit ? limit : UINT64_MAX;
 }
 
-bool is_readable_in(pid_t thread, std::uint64_t address) {
+/// A filter or the kernel's configuration may refuse the probe, which says nothing about the address.
+bool faults_in(pid_t thread, std::uint64_t address) {
   char byte = 0;
   // NOLINTNEXTLINE(performance-no-int-to-ptr): the address is another process's.
   const iovec here{&byte, 1}, there{reinterpret_cast<void*>(address), 1};
-  return process_vm_readv(thread, &here, 1, &there, 1, 0) == 1;
+  return process_vm_readv(thread, &here, 1, &there, 1, 0) < 0 && errno == EFAULT;
 }
 }  // namespace
 
@@ -36,12 +38,13 @@ std::uint64_t bytes_of_write(const std::optional<SystemCall>& call) {
   return call && (call->number == SYS_write || call->number == SYS_pwrite64) ? call->arguments[2] : 0;
 }
 
-bool write_goes_on(pid_t thread, std::uint64_t end, std::uint64_t rest) {
+std::optional<bool> write_goes_on(pid_t thread, std::uint64_t end, std::uint64_t rest) {
   const auto call = system_call_of(thread);
-  if (!call || bytes_of_write(call) <= rest) return false;
+  if (!call) return std::nullopt;
+  if (bytes_of_write(call) <= rest) return false;
   const auto done = bytes_of_write(call) - rest;
   const auto call_bytes_max = static_cast<std::uint64_t>(INT_MAX / getpagesize()) * getpagesize();  // MAX_RW_COUNT
-  return done < call_bytes_max && end < file_size_limit_of(thread) && is_readable_in(thread, call->arguments[1] + done);
+  return done < call_bytes_max && end < file_size_limit_of(thread) && !faults_in(thread, call->arguments[1] + done);
 }
 
 }  // namespace chordfs::mount

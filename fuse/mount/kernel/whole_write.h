@@ -20,7 +20,7 @@ std::uint64_t bytes_of_write(const std::optional<SystemCall>& call);
 
 /// Returns true if the kernel will go on with the thread's write, which has reached the offset `end` and has `rest`
 /// bytes left. It ends the call early at RLIMIT_FSIZE, near 2 GiB, and at a fault in the buffer. This is not for the
-/// event loop, because the buffer may be a mapping of this mount.
-bool write_goes_on(pid_t thread, std::uint64_t end, std::uint64_t rest);
+/// event loop, because the buffer may be a mapping of this mount. Returns nothing if /proc does not show the call.
+std::optional<bool> write_goes_on(pid_t thread, std::uint64_t end, std::uint64_t rest);
 
 }  // namespace chordfs::mount

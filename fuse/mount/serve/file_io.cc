@@ -112,8 +112,8 @@ std::uint64_t Operations::rest_of_call(const Request& request, Handle handle, st
   return bytes - size;
 }
 
-awaitable<bool> Operations::will_send_rest(pid_t thread, std::uint64_t end, std::uint64_t rest) {
-  bool goes_on = false;
+awaitable<std::optional<bool>> Operations::will_send_rest(pid_t thread, std::uint64_t end, std::uint64_t rest) {
+  std::optional<bool> goes_on;
   co_await apart(files_.client().runtime(), [&] {
     close_inherited_descriptors();
     goes_on = write_goes_on(thread, end, rest);
@@ -212,11 +212,12 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   if (rest == kRestUnknown && (info.flags & O_DSYNC)) rest = 0;
   // The kernel sends a request to sync after a buffered write, but not after every other (fuse_aio_complete).
   const bool needs_sync = (info.flags & O_DSYNC) && !is_buffered;
-  if (needs_sync && rest > 0)
-    if (!co_await will_send_rest(request.process(), offset + size, rest)) {
-      rest = 0;
-      rests_.erase(info.fh);
-    }
+  if (needs_sync && rest > 0) {
+    const auto goes_on = co_await will_send_rest(request.process(), offset + size, rest);
+    if (!goes_on.value_or(false)) rest = 0;
+    // In doubt the entry stays, or the next part would pass for the first of its call.
+    if (!goes_on.value_or(true)) rests_.erase(info.fh);
+  }
   // The sync that follows could fail as well, but not drop the bytes: a program that repeats the write would double
   // them.
   const bool commits = needs_sync || ((info.flags & O_DSYNC) && (info.flags & O_APPEND));

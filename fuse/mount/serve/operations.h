@@ -254,7 +254,7 @@ class Operations {
   SyncOption sync_option_;
   bool is_synchronous(Handle handle) { return synchronous_.contains(handle) || sync_option_.is_on(); }
   /// Returns false if the kernel will end the thread's write(2) at `end`, although `rest` bytes are left.
-  awaitable<bool> will_send_rest(pid_t thread, std::uint64_t end, std::uint64_t rest);
+  awaitable<std::optional<bool>> will_send_rest(pid_t thread, std::uint64_t end, std::uint64_t rest);
   /// How much is still to come of a write(2) that the kernel may have split.
   std::uint64_t rest_of_call(const Request& request, Handle handle, std::uint64_t offset, std::size_t size);
 
