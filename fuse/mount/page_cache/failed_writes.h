@@ -9,7 +9,6 @@
 #include <set>
 
 #include "fuse/fs/ino.h"
-#include "proto/base/at_end.h"
 #include "proto/base/runtime.h"
 
 namespace chordfs::mount {
@@ -18,12 +17,10 @@ class FailedWrites {
  public:
   explicit FailedWrites(Runtime& runtime) : runtime_(runtime) {}
 
-  /// A write lasts as long as the result. It has failed unless `has_succeeded` is true by then.
-  [[nodiscard]] auto writing(Handle handle, const bool& has_succeeded) {
-    return AtEnd([this, handle, &has_succeeded, entry = writing_.insert(handle)] {
-      writing_.erase(entry);
-      if (!has_succeeded) failed_at_[handle] = runtime_.now();
-    });
+  void begin(Handle handle) { writing_.insert(handle); }
+  void end(Handle handle, bool has_succeeded) {
+    writing_.erase(writing_.find(handle));
+    if (!has_succeeded) failed_at_[handle] = runtime_.now();
   }
   /// Returns true if a truncation through this handle may be the kernel's. That comes once for a failure.
   bool take(Handle handle) {

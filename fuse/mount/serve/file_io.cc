@@ -124,8 +124,7 @@ awaitable<std::optional<bool>> Operations::will_send_rest(pid_t thread, std::uin
 Operations::Tried Operations::try_write(Request& request, Ino ino, const fuse_file_info& info, std::uint64_t offset,
                                         const Bytes& bytes, CallNumber call) {
   const bool is_whole_call = bytes.size() <= whole_bytes_max(static_cast<std::size_t>(getpagesize())) &&
-                             !rests_.contains(info.fh) &&
-                             !((info.flags & O_APPEND) && append_parts_.is_serving(info.fh));
+                             !rests_.contains(info.fh) && !((info.flags & O_APPEND) && append_parts_.has_part(info.fh));
   if (!is_whole_call || !past_pages_.contains(info.fh) || info.writepage || (info.flags & O_DSYNC) ||
       !invalidator_.is_settled_from(ino, offset))
     return Tried::refused;
@@ -172,10 +171,21 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   if (info.writepage) co_return co_await write_back(std::move(request), ino, info.fh, offset, std::move(bytes));
   const auto writing = sizes_.writing(ino);
   bool has_succeeded = false;
-  const auto may_fail = failed_writes_.writing(info.fh, has_succeeded);
-  auto size = bytes.size();
-  const auto before = info.flags & O_APPEND ? append_parts_.before(info.fh, offset) : std::nullopt;
-  const auto part = append_parts_.serve(info.fh, {request.number(), offset + size}, has_succeeded);
+  const auto size = bytes.size();
+  auto& runtime = files_.client().runtime();
+  std::optional<AppendParts::Part> before, part;
+  if (info.flags & O_APPEND) {
+    before = append_parts_.before(info.fh, offset, runtime.now());
+    part = append_parts_.begin(info.fh, {request.number(), offset + size});
+  }
+  failed_writes_.begin(info.fh);
+  const AtEnd note_result([&] {
+    failed_writes_.end(info.fh, has_succeeded);
+    if (!part) return;
+    const bool is_full = size > whole_bytes_max(static_cast<std::size_t>(getpagesize()));
+    const bool fails_next = !has_succeeded && is_full && !files_.is_abandoned(part->call);
+    append_parts_.end(info.fh, *part, has_succeeded, fails_next, runtime.now());
+  });
   // The kernel has ended an abandoned call, so this is another one. After a failure it reports the first error.
   if (before && !files_.is_abandoned(before->call))
     if (!co_await before->has_succeeded.wait()) co_return request.finish(EIO);

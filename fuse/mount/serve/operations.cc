@@ -462,6 +462,7 @@ awaitable<void> Operations::release_handle(Ino ino, Handle handle) {
   past_pages_.erase(handle);
   synchronous_.erase(handle);
   rests_.erase(handle);
+  append_parts_.released(handle);
   failed_writes_.released(handle);
   twins_.released(ino, handle);
   co_await files_.release(handle);

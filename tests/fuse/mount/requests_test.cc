@@ -355,6 +355,29 @@ TEST_F(WorkerTest, TheMetricsCountBytesAndLosses) {
   for (const auto* name : {"open", "read", "write", "setlk", "flock"}) EXPECT_EQ(timed[name], 1) << name;
 }
 
+TEST_F(WorkerTest, TheRestOfAFailedAppendFailsEvenIfItArrivesLater) {
+  constexpr std::uint32_t kFlags = O_WRONLY | O_APPEND | O_DIRECT, kFullBytes = 1U << 20U;
+  const auto ino = remote("f");
+  const auto handle = open(ino, kFlags).fh;
+  const auto append = [&](std::uint64_t offset, std::uint32_t size) {
+    const fuse_write_in in{.fh = handle, .offset = offset, .size = size, .flags = kFlags};
+    return call(FUSE_WRITE, ino, in, std::string(size, 'x')).error;
+  };
+  const auto refused_append = [&](std::uint64_t offset, std::uint32_t size) {
+    EXPECT_TRUE(a.run(a.files().set_attributes(ino, {.flags = kFlagImmutable})));
+    EXPECT_EQ(append(offset, size), EPERM);
+    EXPECT_TRUE(a.run(a.files().set_attributes(ino, {.flags = 0})));
+  };
+  refused_append(3, kFullBytes);
+  EXPECT_EQ(append(3 + kFullBytes, kFullBytes), EIO);
+  EXPECT_EQ(append(3 + (2 * kFullBytes), 1), EIO);
+  EXPECT_EQ(a.load(ino), "old");
+  // A short request has no rest, so the one at its end is another call.
+  refused_append(3, 1);
+  EXPECT_EQ(append(4, 1), 0);
+  EXPECT_EQ(a.load(ino), "oldx");
+}
+
 TEST_F(WorkerTest, AWrittenBackPageLeavesSetIdBits) {
   const auto ino = remote("f", {.mode = 06777});
   write(ino, O_RDWR, "page", FUSE_WRITE_CACHE);
