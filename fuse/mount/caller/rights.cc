@@ -6,10 +6,14 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <iterator>
 #include <sstream>
+#include <system_error>
+#include <thread>
 #include <utility>
 
 #include "proto/wire/posix/inode_flags.h"
@@ -42,8 +46,19 @@ bool maps_owner(const Rights& rights, const wire::Attr& file) {
   return maps(rights.uid_map, file.uid()) && maps(rights.gid_map, file.gid());
 }
 
-bool names_nfs_server(std::string_view command) {
-  return command == "ganesha.nfsd" || command == "nfsd";
+/// Returns true if that is so or unknown. Another thread reads the arguments, because that takes the process's mmap
+/// lock, whose holder may be waiting for this mount.
+bool may_have_argument(pid_t process, const std::string& argument) {
+  constexpr std::chrono::seconds kReadWithin{1};
+  std::packaged_task<std::string()> read([path = proc_path(process, "cmdline")] { return text_of(path); });
+  auto arguments = read.get_future();
+  try {
+    std::thread(std::move(read)).detach();
+  } catch (const std::system_error&) {
+    return true;
+  }
+  return arguments.wait_for(kReadWithin) != std::future_status::ready ||
+         arguments.get().contains('\0' + argument + '\0');
 }
 }  // namespace
 
@@ -99,14 +114,12 @@ pid_t process_of(pid_t thread) {
   return fields_in(status_of(thread), "Tgid") >> process ? process : thread;
 }
 
-bool is_nfs_server(pid_t thread) {
-  return names_nfs_server(command_of(process_of(thread)));
-}
-
-bool is_file_server(pid_t process) {
+Gateway gateway_kind_of(pid_t process) {
   const auto command = command_of(process);
+  if (command == "ganesha.nfsd" || command == "nfsd") return Gateway::nfs;
   // Samba appends the client's address.
-  return names_nfs_server(command) || command == "rclone" || command == "smbd" || command.starts_with("smbd[");
+  if (command == "smbd" || command.starts_with("smbd[")) return Gateway::other;
+  return command == "rclone" && may_have_argument(process, "serve") ? Gateway::other : Gateway::none;
 }
 
 Rights own_rights() {

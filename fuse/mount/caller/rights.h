@@ -43,10 +43,9 @@ std::string status_of(pid_t thread);
 /// Returns the values of one line of such a text, other than its first.
 std::istringstream fields_in(std::string_view status, std::string_view line);
 std::string command_of(pid_t thread);
-/// Returns true for a thread of nfs-ganesha or of the kernel's NFS server.
-bool is_nfs_server(pid_t thread);
-/// Returns true for a process that acts for many programs on other machines: an NFS, SMB or S3 gateway.
-bool is_file_server(pid_t process);
+/// A gateway acts for many programs on other machines. `nfs` is nfs-ganesha or the kernel's NFS server.
+enum class Gateway : std::uint8_t { none, nfs, other };
+Gateway gateway_kind_of(pid_t process);
 /// Returns the user of a request that has come with `sent`, or kNoId.
 inline std::uint32_t uid_of(pid_t thread, std::uint32_t sent) {
   return sent != kNoId ? sent : file_id_in(status_of(thread), "Uid");

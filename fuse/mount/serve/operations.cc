@@ -105,7 +105,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
   const bool is_removed = attr && attr->type() == wire::FILE_DIRECTORY && attr->nlink() == 0;
   // The kernel asks this before each use of the directory. An NFS client would take ENOENT for the answer about its
   // path, which may lead to a new directory.
-  if (is_removed && is_nfs_server(request.process())) co_return request.finish(ESTALE);
+  if (is_removed && gateway_kind_of(process_of(request.process())) == Gateway::nfs) co_return request.finish(ESTALE);
   if (attr && handle != 0) {
     // A read at the end of the file asks for nothing else, and a fenced handle must not get a false end.
     if (auto usable = co_await files_.check_usable(handle); !usable) co_return request.fail(usable.error());
@@ -221,19 +221,9 @@ static std::uint32_t permissions_for(int flags) {
   return (access != O_WRONLY ? R_OK : 0) | (access != O_RDONLY || (flags & O_TRUNC) ? W_OK : 0);
 }
 
-/// Reading /proc would slow each open down. The answer expires, because thread IDs are used again.
-bool Operations::is_from_nfs_server(const Request& request) {
-  constexpr Duration kKnownFor = 1s;
-  const auto thread = request.process();
-  const auto now = files_.client().runtime().now();
-  if (const auto* known = nfs_threads_.find(thread); known == nullptr || now >= known->second)
-    nfs_threads_.put(thread, {is_nfs_server(thread), now + kKnownFor});
-  return nfs_threads_.find(thread)->first;
-}
-
 void Operations::describe(fuse_file_info& info, const Opened& opened, const Request& request, bool maps_direct_files) {
   const auto call = request.number();
-  const bool is_nfs = is_from_nfs_server(request);
+  const bool is_nfs = calling_process(request).gateway == Gateway::nfs;
   if (is_nfs) files_.note_nfs_server(opened.handle);
   info.fh = opened.handle;
   info.keep_cache = opened.unchanged;

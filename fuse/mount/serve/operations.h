@@ -190,7 +190,6 @@ class Operations {
   awaitable<void> reply_created(Request request, Opened opened, fuse_file_info info, bool maps_direct_files);
   awaitable<void> release_handle(Ino ino, Handle handle);
   void describe(fuse_file_info& info, const Opened& opened, const Request& request, bool maps_direct_files);
-  bool is_from_nfs_server(const Request& request);
 
   ShownAs shown_as(Ino ino) const {
     const auto file = files_.open_state(ino);
@@ -203,7 +202,8 @@ class Operations {
   Caller caller_of(const Request& request);
   struct Process {
     std::uint32_t id = 0;  ///< This is 0 in another PID namespace.
-    bool is_file_server = false;
+    Gateway gateway = Gateway::none;
+    Time known_until = {};
   };
   Process calling_process(const Request& request);
   /// Returns the caller's user, perhaps as it was a moment ago. No permission may rest on that.
@@ -243,7 +243,6 @@ class Operations {
                                   [this] { return files_.client().has_outage(); }};
   Lru<pid_t, Process> processes_{kThreadsMax};  ///< The kernel names threads, which belong to these processes.
   Lru<pid_t, std::pair<uid_t, Time>> users_{kThreadsMax};
-  Lru<pid_t, std::pair<bool, Time>> nfs_threads_{kThreadsMax};
   fs::Memos& memos_;
   const Subtree subtree_;
   /// Opened so that the kernel writes past its pages, also if O_APPEND is cleared since.

@@ -45,16 +45,19 @@ Caller Operations::caller_of(const Request& request) {
   auto caller = request.caller();
   caller.uid = owners().users.outside(recent_uid(request));
   const auto process = calling_process(request);
-  caller.process = process.is_file_server ? 0 : process.id;
+  caller.process = process.gateway == Gateway::none ? process.id : 0;
   return caller;
 }
 
+/// Reading /proc would slow each call down. The answer expires, because of execve(2) and the reuse of thread IDs.
 Operations::Process Operations::calling_process(const Request& request) {
+  constexpr Duration kKnownFor = 1s;
   const auto thread = request.process();
   if (thread <= 0) return {};
-  if (!processes_.contains(thread)) {
+  const auto now = files_.client().runtime().now();
+  if (const auto* known = processes_.find(thread); known == nullptr || now >= known->known_until) {
     const auto process = process_of(thread);
-    processes_.put(thread, {static_cast<std::uint32_t>(process), is_file_server(process)});
+    processes_.put(thread, {static_cast<std::uint32_t>(process), gateway_kind_of(process), now + kKnownFor});
   }
   return *processes_.find(thread);
 }

@@ -24,15 +24,23 @@ is "rows" "$(sql app/db 'select count(*) from t')" 2
 
 step "what a gateway has made and removed is not temporary"
 mkdir inbox
-for server in ganesha.nfsd 'smbd[::1]' rclone; do
+upload_and_remove_as() {
   python3 -c 'import os, pathlib, sys
 pathlib.Path("/proc/self/comm").write_text(sys.argv[1])
 os.mknod("inbox/upload")
-os.unlink("inbox/upload")' "$server"
+os.unlink("inbox/upload")' "$@"
+}
+for server in ganesha.nfsd 'smbd[::1]' rclone; do
+  upload_and_remove_as "$server" serve
   chordfs restore -r inbox
   is "what is back of $server" "$(names inbox)" upload
   mv inbox/upload "upload-$server"
 done
+touch inbox/old
+rm inbox/old
+upload_and_remove_as rclone sync
+chordfs restore -r inbox || true
+test ! -e inbox/upload || fail "rclone sync is taken for a gateway"
 
 step "--at leaves out what was made later"
 sleep 1.1
