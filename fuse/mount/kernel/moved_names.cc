@@ -44,13 +44,14 @@ awaitable<std::vector<std::pair<MovedNames::Name, Time>>> MovedNames::old_names(
                                                                                 const Name& place, pid_t thread) {
   const bool is_directory = attr.type() == wire::FILE_DIRECTORY;
   const auto now = files_.client().runtime().now();
-  // A name that another exchange has just moved back would pass for a hard link.
-  const bool may_be_link = has_hard_links(attr) && !is_exchanging(thread);
+  std::optional<bool> may_be_link;
   std::vector<std::pair<Name, Time>> old;
   for (auto& [name, looked_up_at] : inodes_.names_of(attr.ino(), kOtherNamesMax)) {
     const bool changes_parent = is_directory && name.dir != place.dir;
     if (!changes_parent && now > looked_up_at + kRenameLookupsWithin) continue;
-    if (may_be_link) {
+    // A name that another exchange has just moved back would pass for a hard link.
+    if (!may_be_link) may_be_link = has_hard_links(attr) && !is_exchanging(thread);
+    if (*may_be_link) {
       const auto there = co_await files_.lookup(name.dir, name.name);
       if (there ? there->ino() == attr.ino() : there.code() != Errc::not_found) continue;
     }
