@@ -3,17 +3,15 @@
 #include <fcntl.h>
 #include <poll.h>
 
-#include <fstream>
-#include <sstream>
 #include <utility>
+
+#include "proto/base/process/mount_table.h"
 
 namespace chordfs::mount {
 
-static constexpr const char* kOwnMountTable = "/proc/self/mountinfo";
-
 void SyncOption::start(std::string device) {
   device_ = std::move(device);
-  table_ = Descriptor(open(kOwnMountTable, O_RDONLY | O_CLOEXEC));
+  table_ = Descriptor(open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC));
   read();
 }
 
@@ -24,13 +22,8 @@ bool SyncOption::is_on() {
 }
 
 void SyncOption::read() {
-  std::ifstream table(kOwnMountTable);
-  for (std::string line; std::getline(table, line);) {
-    // The device is the third field, and the options of the superblock are the last.
-    std::string id, parent, device;
-    std::istringstream(line) >> id >> parent >> device;
-    if (device == device_) is_on_ = line.substr(line.rfind(' ')).append(",").contains(",sync,");
-  }
+  for (const auto& mount : read_mount_table())
+    if (mount.device == device_) is_on_ = (mount.superblock_options + ",").contains(",sync,");
 }
 
 }  // namespace chordfs::mount

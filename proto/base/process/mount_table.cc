@@ -38,7 +38,7 @@ std::vector<MountEntry> parse_mount_table(std::string_view mountinfo) {
     fields >> word >> word >> mount.device >> mount.root >> mount.point >> mount.flags;
     while (fields >> word && word != "-") {
     }
-    fields >> mount.type >> mount.source;
+    fields >> mount.type >> mount.source >> mount.superblock_options;
     for (auto* field : {&mount.root, &mount.point, &mount.source}) *field = without_octal_escapes(*field);
     mounts.push_back(std::move(mount));
   }

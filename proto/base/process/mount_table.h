@@ -17,6 +17,7 @@ struct MountEntry {
   std::string flags;  ///< These are as in "rw,nosuid,nodev".
   std::string type;
   std::string source;
+  std::string superblock_options = {};  ///< These are as in "rw,sync".
 };
 
 /// Returns a device number as MountEntry has it.
