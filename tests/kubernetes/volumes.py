@@ -122,6 +122,10 @@ def a_snapshot_of_the_command_outlasts_its_volume():
     create("nightly")
     create("from-earlier", volume_content_source={"snapshot": {"snapshot_id": handle}})
     assert (VOLUMES / "from-earlier/table").read_text() == "rows"
+    chordfs("snapshot", "/k8s/nightly", "monday")
+    with refused("FAILED_PRECONDITION", "deleted volume /k8s/.deleted/nightly."):
+        controller("DeleteSnapshot", snapshot_id=handle)
+    chordfs("snapshot", "rm", "/k8s/nightly", "monday")
     controller("DeleteSnapshot", snapshot_id=handle)
     assert "monday" not in chordfs("snapshot", "ls")
 

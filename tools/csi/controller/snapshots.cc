@@ -94,18 +94,31 @@ awaitable<Result<void>> record_size(VolumeDirectory& directory, wire::Snapshot s
 }
 
 /// A deleted volume stays for as long as it has snapshots. Of several with one name, the latest snapshot counts.
-awaitable<Result<std::optional<wire::Snapshot>>> snapshot_of_deleted(VolumeDirectory& directory, SnapshotId id) {
+awaitable<Result<std::optional<wire::Snapshot>>> snapshot_of_deleted(VolumeDirectory& directory, SnapshotId id,
+                                                                     Ino except = 0) {
   std::optional<wire::Snapshot> latest;
   const std::string volume(cli::base_name(id.volume.path));
   CO_TRY(const auto deleted, co_await cli::look_at(directory.files(), {directory.ino(), cli::kDeletedVolumes}));
   if (!deleted || id.volume.path != cli::joined(directory.path(), volume)) co_return latest;
   CO_TRY(const auto entries, co_await cli::read_entries(directory.files(), deleted->ino()));
   for (const auto& [name, attr] : entries) {
-    if (name != cli::deleted_name(volume, attr.ino())) continue;
+    if (attr.ino() == except || name != cli::deleted_name(volume, attr.ino())) continue;
     CO_TRY(auto found, co_await find_snapshot(directory.client(), attr.ino(), id.name));
     if (found && (!latest || found->at() > latest->at())) latest = std::move(found);
   }
   co_return latest;
+}
+
+/// An ID has only names, so a repeated DeleteSnapshot would go on to the other snapshot with this ID.
+awaitable<Result<void>> check_unambiguous(VolumeDirectory& directory, SnapshotId id, Ino dir) {
+  CO_TRY(const auto other, co_await snapshot_of_deleted(directory, id, dir));
+  if (!other) co_return Result<void>();
+  const auto deleted = cli::deleted_name(std::string(cli::base_name(id.volume.path)), other->dir());
+  co_return Error{
+      Errc::not_permitted,
+      fmt::format("{} also names a snapshot of the deleted volume {}: remove that with chordfs snapshot rm, "
+                  "or keep it by moving that volume elsewhere with chordfs mv",
+                  id.path(), cli::joined(cli::joined(directory.path(), cli::kDeletedVolumes), deleted))};
 }
 
 Error still_being_taken(const std::string& name) {
@@ -206,6 +219,7 @@ awaitable<Result<v1::DeleteSnapshotResponse>> delete_snapshot(VolumeDirectory& d
   CO_TRY_VOID(co_await directory.lock_snapshot(id->name, wire::FileLock::EXCLUSIVE));
   if (const auto found = co_await locate_snapshot(directory, *id); found.code() != Errc::not_found) {
     CO_TRY_VOID(found);
+    CO_TRY_VOID(co_await check_unambiguous(directory, *id, found->dir()));
     CO_TRY_VOID(co_await remove_snapshot(directory.client(), *found));
   }
   CO_TRY(const auto record, co_await directory.read_record(kSnapshotRecords, id->name));
