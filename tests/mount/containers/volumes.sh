@@ -93,12 +93,15 @@ ask 2 Remove copied | contains 'a container on host1' || fail "the end of docker
 is "the last Unmount, and the removal" "$(ask 1 Unmount copied) $(ask 2 Remove copied)" '{} {}'
 step "uses with one mount ID are counted"
 
-for method in Create Mount; do ask 1 $method earlier >/dev/null; done
-on_host 1 sh -ec "cd $volumes/.in-use/earlier; use=\$(ls); rm \$use
-  { cat /proc/sys/kernel/random/boot_id; echo 2; } >\${use%.*.*}; touch \${use%@*}@0 \${use%.*.*}.0.1"
-ask 1 Unmount earlier >/dev/null
-ask 2 Remove earlier | contains 'a container on host1' || fail "a use that version 0.4 has counted is lost"
-is "the last Unmount, and the removal" "$(ask 1 Unmount earlier) $(ask 2 Remove earlier)" '{} {}'
+# The link that stays is as from an interrupted conversion.
+for with_link in rm true; do
+  for method in Create Mount; do ask 1 $method earlier >/dev/null; done
+  on_host 1 sh -ec "cd $volumes/.in-use/earlier; use=\$(ls); $with_link \$use
+    { cat /proc/sys/kernel/random/boot_id; echo 2; } >\${use%.*.*}; touch \${use%@*}@0 \${use%.*.*}.0.1"
+  ask 1 Unmount earlier >/dev/null
+  ask 2 Remove earlier | contains 'a container on host1' || fail "a use that version 0.4 has counted is lost"
+  is "the last Unmount, and the removal" "$(ask 1 Unmount earlier) $(ask 2 Remove earlier)" '{} {}'
+done
 step "uses of version 0.4 count, and those of an earlier boot do not"
 
 ask 1 Create full >/dev/null

@@ -261,11 +261,17 @@ Result<void> VolumeStore::create(const std::string& name, const VolumeOptions& o
   });
 }
 
+Result<bool> VolumeStore::link_use(const std::string& name, const std::string& user_name, std::uint64_t number) const {
+  const auto use = uses_of(name) / fmt::format("{}{}{}", user_name, boot_tag(), number);
+  if (::link((directory_ / kVolumeLockFile).c_str(), use.c_str()) == 0) return true;
+  if (errno != EEXIST) return failure_at(use);
+  return false;
+}
+
 Result<void> VolumeStore::add_use(const std::string& name, const std::string& user_name) const {
   for (std::uint64_t number = 1;; ++number) {
-    const auto use = uses_of(name) / fmt::format("{}{}{}", user_name, boot_tag(), number);
-    if (::link((directory_ / kVolumeLockFile).c_str(), use.c_str()) == 0) return {};
-    if (errno != EEXIST) return failure_at(use);
+    TRY(const auto is_new, link_use(name, user_name, number));
+    if (is_new) return {};
   }
 }
 
@@ -277,7 +283,8 @@ Result<void> VolumeStore::refresh_own_uses(const std::string& name) const {
     // The close of a link to the lock file would release the lock.
     if (!use.substr(host.size()).contains('.')) {
       TRY(auto count, read_use_count(uses_of(name) / use));
-      for (; count > 0; --count) TRY_VOID(add_use(name, use));
+      // An interrupted conversion has made some of these links.
+      for (; count > 0; --count) TRY_VOID(link_use(name, use, count));
     }
     TRY_VOID(remove_use(uses_of(name) / use));
   }

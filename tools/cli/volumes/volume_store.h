@@ -46,6 +46,8 @@ class VolumeStore {
  private:
   Result<void> prepare(const std::filesystem::path& path, const VolumeOptions& options) const;
   std::filesystem::path uses_of(const std::string& name) const { return directory_ / ".in-use" / name; }
+  /// Returns false if the use with this number exists already.
+  Result<bool> link_use(const std::string& name, const std::string& user_name, std::uint64_t number) const;
   Result<void> add_use(const std::string& name, const std::string& user_name) const;
   /// Removes this host's uses of earlier boots, whose containers have ended, and converts those of version 0.4.
   Result<void> refresh_own_uses(const std::string& name) const;
