@@ -46,7 +46,7 @@ class FileSystem::Impl {
     co_await core.client.close_session();
   }
 
-  /// Runs the change unless one of the inodes is in a mirror.
+  /// Runs the change unless one of the inodes is in a mirror or a deleted volume.
   template <class T>
   awaitable<Result<T>> if_writable(std::array<Ino, 2> inodes, awaitable<Result<T>> change) {
     const fs::ChangesInProgress::Change counted(core.changes);
