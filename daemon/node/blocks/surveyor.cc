@@ -187,7 +187,7 @@ awaitable<Result<bool>> Surveyor::survey(TablePtr table, State& state) {
 
   bool again = waits_for_copies(findings) || (findings.lacking.any() && comparison.silent().empty()) ||
                findings.lost > 0 || findings.has_unreachable_blocks || findings.is_outdated ||
-               (table->is_leaving(self) && !leave_obstacle_.empty());
+               (!leave_obstacle_.empty() && self != PlacementTable::kNobody && table->is_leaving(self));
   if (state.epoch != table->epoch) state.compared.clear();
   for (std::size_t node = 0; node < table->nodes.size(); ++node)
     if (comparison.has_answered(static_cast<NodeIndex>(node))) state.compared.insert(table->nodes[node].peer().node());
