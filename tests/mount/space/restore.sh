@@ -76,6 +76,17 @@ is "what is back" "$(names private)" below
 chmod 700 private
 chordfs restore -r private
 is "what is back" "$(names private)" "below below/secret"
+mkdir -m 750 listed
+setfacl -m u:1005:rwx listed
+touch listed/file
+sync listed/file
+rm -r listed
+mkdir -m 750 listed
+setfacl -m u:1006:rx listed
+fails_saying 'listed: .*open to more users' chordfs restore -r listed
+setfacl -x u:1006 -m u:1005:rx listed
+chordfs restore -r listed
+is "what is back under a narrower ACL" "$(names listed)" file
 
 step "a snapshot is restored within a quota that has no room for two versions, with the quotas below it"
 mkdir -p home/alice

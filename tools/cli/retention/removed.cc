@@ -1,9 +1,11 @@
 #include "tools/cli/retention/removed.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <set>
@@ -89,8 +91,8 @@ void note_name(std::vector<Item>& items, const std::string& name, wire::FileType
 }
 
 struct Access {
-  wire::Attr attr;
-  std::string acl = {};
+  Acl::Owner owner;
+  Acl acl;
 };
 
 awaitable<Result<Access>> read_access(Client& client, Ino dir) {
@@ -98,18 +100,38 @@ awaitable<Result<Access>> read_access(Client& client, Ino dir) {
   query.mutable_get_inode()->set_ino(dir);
   query.mutable_get_inode()->set_with_xattrs(true);
   CO_TRY(const auto answer, co_await client.query(client.arc_of_ino(dir), std::move(query)));
-  Access access{.attr = answer.inode().attr()};
-  for (const auto& xattr : answer.inode().xattrs())
-    if (xattr.name() == kAccessAcl) access.acl = xattr.value();
-  co_return access;
+  const auto& attr = answer.inode().attr();
+  auto acl = Acl::from_mode(attr.mode());
+  for (const auto& xattr : answer.inode().xattrs()) {
+    if (xattr.name() != kAccessAcl) continue;
+    CO_TRY(acl, Acl::parse(xattr.value()));
+  }
+  co_return Access{.owner = {.uid = attr.uid(), .gid = attr.gid()}, .acl = std::move(acl)};
 }
 
+/// Memberships are unknown, so each named user is tried in no group and in all, and a stranger in each group.
 bool admits_more(const Access& then, const Access& now) {
-  constexpr std::uint32_t kReadByOthers = 0055;
-  const auto before = then.attr.mode() & kReadByOthers, after = now.attr.mode() & kReadByOthers;
-  if (before == kReadByOthers && then.acl.empty()) return false;
-  if (now.attr.uid() != then.attr.uid() && now.attr.uid() != 0) return true;
-  return after != 0 && (now.attr.gid() != then.attr.gid() || now.acl != then.acl || (after & ~before) != 0);
+  constexpr std::uint32_t kStranger = UINT32_MAX;
+  std::set<std::uint32_t> users{now.owner.uid, kStranger}, groups{then.owner.gid, now.owner.gid};
+  for (auto acl : {then.acl, now.acl})
+    acl.renumber([&](Acl::Named kind, std::uint32_t id) {
+      (kind == Acl::Named::user ? users : groups).insert(id);
+      return id;
+    });
+  const auto gains = [&](std::uint32_t uid, const std::function<bool(std::uint32_t)>& is_in_group) {
+    // Root needs no permission, and an owner can give itself any.
+    const auto may = [&](const Access& access, std::uint32_t wanted) {
+      return uid == 0 || uid == access.owner.uid || access.acl.permits(wanted, access.owner, uid, is_in_group);
+    };
+    return (may(now, R_OK) && !may(then, R_OK)) || (may(now, X_OK) && !may(then, X_OK));
+  };
+  const auto user_gains = [&](std::uint32_t uid) {
+    return gains(uid, [](std::uint32_t) { return false; }) || gains(uid, [](std::uint32_t) { return true; });
+  };
+  const auto group_gains = [&](std::uint32_t gid) {
+    return gains(kStranger, [gid](std::uint32_t other) { return other == gid; });
+  };
+  return std::ranges::any_of(users, user_gains) || std::ranges::any_of(groups, group_gains);
 }
 
 Error not_in_trash(const std::string& path) {
