@@ -37,6 +37,7 @@ class PartitionRepair : public testing::TestWithParam<RolledBack> {
     maker.run([this](FileSystem& files) -> awaitable<void> {
       dir_ = (co_await files.make(kRootIno, "large", kNewDirectory, {}))->ino();
       for (int i = 0; i < kNames; ++i) EXPECT_TRUE(co_await files.make(dir_, std::to_string(i), {}, {}));
+      upper_ = (co_await files.lookup(dir_, upper_name())).value().ino();
     });
     maker.unmount();
   }
@@ -72,7 +73,7 @@ class PartitionRepair : public testing::TestWithParam<RolledBack> {
       taken.set_end(kNameHashMax);
       auto& entry = *taken.add_entries();
       entry.set_name(upper_name());
-      entry.set_ino(dir_ + 1);
+      entry.set_ino(upper_);
       entry.set_type(wire::FILE_REGULAR);
       co_await run_step(client, kSplitAt, step);
     }
@@ -106,7 +107,7 @@ class PartitionRepair : public testing::TestWithParam<RolledBack> {
   }
 
   RingWorld ring_{{.arc_bits = 2}};
-  Ino dir_ = 0;
+  Ino dir_ = 0, upper_ = 0;
 };
 
 TEST_P(PartitionRepair, WhatIsLeftIsListedAndEveryNameCanBeUsed) {
