@@ -527,8 +527,10 @@ TEST_F(TracedRequests, AQuotaRefusesALargeAppendAsAWhole) {
 
 TEST_F(TracedRequests, AnAppendWithSlowPartsStaysWholeAndEndsWithTheLast) {
   const auto fh = open(file, O_WRONLY | O_APPEND).fh, theirs = Bed::open(near, file);
+  // The mount takes a synchronous append for ended where its buffer cannot be read.
+  const std::string buffer(2L * kWriteBytesMax, 'x');
   for (const std::uint32_t flags : {0, O_DSYNC}) {
-    enter(SYS_write, 0, 2L * kWriteBytesMax);
+    enter(SYS_write, reinterpret_cast<long>(buffer.data()), std::ssize(buffer));
     ASSERT_EQ(append_part(fh, kWriteBytesMax - 9, flags), 0);
     near.begin([&](FileSystem& other) -> awaitable<void> {
       EXPECT_TRUE(co_await other.append(theirs, 0, Bytes::copy("-"), 0, 0, Source::synchronous_call));
