@@ -69,7 +69,8 @@ step "files that do not fit stay where they are, and can be written"
 mkdir "$m/archive/large"
 for file in 1 2 3 4; do store archive/large/$file; done
 chordfs class set /archive/large fast --dry-run 2>&1 | contains 'class fast has only'
-fails_saying 'class fast is full' chordfs class set /archive/large fast
+# The blocks of the file that did not fit are being freed, so there may be space for a block again.
+fails_saying 'class fast \(is full\|has too little\)' chordfs class set /archive/large fast
 for file in 1 2 3 4; do
   cmp "$m/archive/large/$file" "$work/contents"
   store archive/large/$file
