@@ -2,6 +2,7 @@
 
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
+#include <spdlog/spdlog.h>
 
 #include "proto/base/check.h"
 #include "tools/sim/world/world.h"
@@ -11,6 +12,12 @@ namespace chordfs {
 namespace {
 constexpr Duration kLoopbackDelay = 20us;
 constexpr std::size_t kSmallMessageBytes = 1500;
+
+void log_fields(const google::protobuf::Message& header) {
+  constexpr std::size_t kLoggedBytesMax = 600;
+  if (spdlog::should_log(spdlog::level::trace))
+    spdlog::trace("    {}", header.ShortDebugString().substr(0, kLoggedBytesMax));
+}
 
 /// Maps in a fixed order: protobuf's own depends on addresses, and sizes and hashes would differ from run to run.
 template <class Header>
@@ -255,6 +262,7 @@ void SimNetwork::deliver_request(Letter& letter) {
   record(Trace::What::request, letter);
   Request request;
   CHECK(request.header.ParseFromString(letter.header));
+  log_fields(request.header);
   request.payload = std::move(letter.payload);
   if (watch_ != nullptr && !request.header.has_relay()) watch_->request_arrived(*letter.to, request);
   if (watch_ != nullptr && request.header.relay().has_origin())
@@ -273,6 +281,7 @@ void SimNetwork::deliver_answer(LetterSlot slot, Letter& letter) {
       record(Trace::What::reply, letter);
       Reply reply;
       CHECK(reply.header.ParseFromString(letter.header));
+      log_fields(reply.header);
       reply.payload = std::move(letter.payload);
       receiver->receive_answer(call, std::move(reply));
       return;
