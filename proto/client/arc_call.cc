@@ -22,10 +22,8 @@ constexpr Duration kPauseFirst = 5ms, kPauseMax = 100ms;
 constexpr Duration kHopTime = 1500ms, kHopTimeMax = 12s;
 /// How long a call may take while a node says that it still works on the request.
 constexpr Duration kSlowMax = 20s;
-/// A node that did not answer is asked again if other nodes still name it as the leader after this time. They would
-/// have forgotten a leader that is silent to them as well.
-constexpr Duration kNamedInSpite = 300ms;
-/// A node that has timed out gets twice as long the next time. So the others get this long to elect a leader first.
+/// A node that has timed out gets twice as long the next time. So the others get this long to elect a leader first. It
+/// counts from the timeout, because the node may have worked on the request until just before.
 constexpr Duration kElectionWait = 1200ms;
 /// Towards the end of a call the nodes that were silent in it are asked once more.
 constexpr Duration kLastTry = 700ms;
@@ -33,6 +31,12 @@ constexpr Duration kLastTry = 700ms;
 constexpr Duration kStoppedFor = 1s;
 /// Of the nodes that were asked in vain the last so many are named in the error.
 constexpr std::size_t kTriesTold = 6;
+
+/// Returns true if the node has fallen silent so lately that the others may not have replaced it yet.
+bool awaits_election(const std::map<Endpoint, Time>& silent_since, const Endpoint& node, Time now) {
+  const auto since = silent_since.find(node);
+  return since != silent_since.end() && now < since->second + kElectionWait;
+}
 }  // namespace
 
 ArcCall::ArcCall(ArcNumber arc, Time now, Duration deadline)
@@ -85,8 +89,7 @@ void ArcCall::found(Result<std::vector<Endpoint>> nodes, Time now) {
   const auto other = std::ranges::find_if_not(known_, is_silent);
   if (are_all_silent && !is_last_try && other != known_.end()) {
     next_.push_back(*other);
-    std::erase_if(
-        last, [&](const Endpoint& node) { return silent_.contains(node) && now < silent_.at(node) + kElectionWait; });
+    std::erase_if(last, [&](const Endpoint& node) { return awaits_election(silent_, node, now); });
   }
   // Nodes that were silent are asked only if there are no others, or too little time is left to find any.
   if (is_last_try || are_all_silent) next_.insert(next_.end(), last.begin(), last.end());
@@ -146,11 +149,9 @@ ArcCall::Then ArcCall::take(const Asked& asked, Time now) {
   }
 }
 
-/// Asks the named leader next, unless it was silent in this call a moment ago: the node that names it may not know yet
-/// that it is gone. If it is still named after kNamedInSpite, it lives, and only this process does not hear it.
+/// A silent leader that is still named after an election timeout lives, and only this process does not hear it.
 void ArcCall::follow(Endpoint node, Time now) {
-  if (auto silent = silent_.find(node); silent != silent_.end() && now < silent->second + kNamedInSpite) return;
-  next_.push_front(std::move(node));
+  if (!awaits_election(silent_, node, now)) next_.push_front(std::move(node));
 }
 
 /// An announcement may be seconds old, so it only adds a node that this call would not ask otherwise.

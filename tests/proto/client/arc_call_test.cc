@@ -102,10 +102,21 @@ TEST_F(ArcCallTest, FollowsToTheLeaderUnlessThatWasSilentJustNow) {
   EXPECT_EQ(call.take(elsewhere, kCallBegan), Then::next_node);
   EXPECT_EQ(call.next(), kSecond);
   EXPECT_EQ(call.take(asked(kSecond, Errc::timed_out, false), kCallBegan), Then::next_node);
-  call.take(elsewhere, kCallBegan + 100ms);
-  EXPECT_EQ(call.next(), std::nullopt) << "the others do not know yet that it is silent";
-  call.take(elsewhere, kCallBegan + 400ms);
+  for (const auto after : {100ms, 400ms, 1100ms}) {
+    call.take(elsewhere, kCallBegan + after);
+    EXPECT_EQ(call.next(), std::nullopt) << "it may have failed just before the timeout, and the others still name it";
+  }
+  call.take(elsewhere, kCallBegan + 1200ms);
   EXPECT_EQ(call.next(), kSecond) << "they hear it";
+}
+
+TEST_F(ArcCallTest, FollowsToASilentLeaderOnceThatHasAnsweredAProbe) {
+  auto elsewhere = asked(kFirst, Errc::not_owner, true);
+  elsewhere.leader = kSecond;
+  call.take(asked(kSecond, Errc::timed_out, false), kCallBegan);
+  call.answers(kSecond);
+  call.take(elsewhere, kCallBegan + 100ms);
+  EXPECT_EQ(call.next(), kSecond);
 }
 
 TEST_F(ArcCallTest, WaitsForANodeThatSaysThatItIsSlow) {
