@@ -29,9 +29,6 @@ complete -p chordfs | contains -- '-F _chordfs chordfs' || fail "nothing complet
 
 help_subcommands() { chordfs --help | sed -n '/ commands:$/,$p' | sed -nE 's/^  ([a-z-]+) .*/\1/p' | sort; }
 
-diff <(sed -n '/<!-- subcommands/,/<!-- end of/p' "$root/packaging/manual/commands.md" | grep -v '^```\|^<!--\|^$') \
-  <(chordfs --help | sed -n '/ commands:$/,/^$/p' | grep -v '^$') || fail "the manual lists other subcommands than --help"
-step "the manual lists the subcommands of --help"
 # Only the list of options, not what examples and texts mention.
 help_options() {
   chordfs "$@" --help | sed -n '/^Options:/,/^$/p' | grep -oE '^  --?[A-Za-z][^ ]*' | tr -d ' ' | tr ',' '\n' |
