@@ -1,4 +1,4 @@
-// The defaults and values of packaging/manual/node-toml.md.
+// The defaults and values of `chordfs-node --help` and packaging/manual/node-toml.md.
 #include "daemon/main/options.h"
 
 #include <gtest/gtest.h>
