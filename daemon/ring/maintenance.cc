@@ -413,8 +413,8 @@ awaitable<Ring::Merged> Ring::merge_position(Peers::Peer peer, Slot& slot) {
   lookup.avoid(at_);
   lookup.candidates().offer(peer.at);
   auto found = co_await lookup.run();
-  if (!lookup.hops().empty() && lookup.hops().front().outcome == name_of(Errc::wrong_ring)) peers_.forget(peer.node);
   if (!found) {
+    // This also holds if another ring answers there. The peer may get its address back, and not remember this node.
     peers_.unanswered(peer.node, peer.at);
     co_return Merged::unreached;
   }

@@ -203,8 +203,7 @@ awaitable<void> Ring::meet_everybody() {
       if (!met.insert(peer.node).second) continue;
       more = true;
       // One that does not answer now is known from now on, and merging asks it again and again.
-      auto told = co_await ask_ring_info(peer.at, config_.call_timeout);
-      if (told.code() == Errc::wrong_ring) peers_.forget(peer.node);
+      std::ignore = co_await ask_ring_info(peer.at, config_.call_timeout);
     }
   }
 }

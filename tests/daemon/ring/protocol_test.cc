@@ -345,6 +345,25 @@ TEST_P(RingProtocol, RingsMergeAlthoughTheLastPositionOfEachHasJoinedWhileTheyWe
   EXPECT_EQ(cluster.settle(120s), "");
 }
 
+TEST_P(RingProtocol, RingsMergeAfterAnotherRingHasHadANodesAddress) {
+  for (const bool restarts : {false, true}) {
+    Cluster cluster(seed(), 2);
+    cluster.grow(2);
+    cluster.crash(0);
+    cluster.network.attach(Cluster::at(0), [](Request, Sender) -> awaitable<Reply> {
+      co_return error_reply({Errc::wrong_ring, "another ring"});
+    });
+    if (restarts) {
+      cluster.crash(1);
+      cluster.resume_soon(1);
+    }
+    cluster.world.run_for(20s);
+    // It had died before it could write down its peer.
+    cluster.create(0);
+    EXPECT_EQ(cluster.settle(120s), "");
+  }
+}
+
 TEST_P(RingProtocol, LossDelaysButDoesNotBreak) {
   Cluster cluster(seed(), 3);
   cluster.grow(8);
