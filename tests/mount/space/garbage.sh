@@ -24,9 +24,10 @@ mount_ring m a
 used_before=$(used)
 step "three nodes on disks of $volume_mb MB; $used_before KB used"
 
-write_on() {  # Until the mount is gone.
+# It writes until the mount is gone. A commit of up to 64 KiB would store its bytes in the arc, and not in a block.
+write_on() {
   local number=0
-  while dd if=/dev/zero of="$(at m)/$1.$number" bs=64K count=400 status=none 2>/dev/null; do number=$((number + 1)); done
+  while dd if=/dev/zero of="$(at m)/$1.$number" bs=128K count=500 status=none 2>/dev/null; do number=$((number + 1)); done
   true
 }
 for round in 1 2 3; do
