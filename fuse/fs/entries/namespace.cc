@@ -2,12 +2,16 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <utility>
+
 #include "fuse/fs/core/transactions.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 #include "proto/state/defects.h"
 #include "proto/wire/posix/acl.h"
 #include "proto/wire/posix/inode_flags.h"
+#include "proto/wire/posix/names.h"
 #include "proto/wire/posix/xattrs.h"
 #include "proto/wire/settings.h"
 
@@ -90,10 +94,15 @@ class Namespace::Attempts {
   }
   /// The arc has shown that a name had changed, although it may look the same again by now.
   void was_overtaken() { unexplained_ = 0; }
+  /// Each rename changes the inode's ctime.
+  void saw_ctime(std::int64_t ctime) {
+    if (std::exchange(ctime_, ctime) != ctime) was_overtaken();
+  }
 
  private:
   std::pair<Ino, Ino> seen_;
   std::optional<Result<void>> verdict_;
+  std::int64_t ctime_ = 0;
   int rounds_ = 0, unexplained_ = 0;
 };
 
@@ -412,11 +421,18 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, MayRemo
     CO_TRY(auto target, co_await believe(ask.to, attempts.trust()));
     if (ask.how == Rename::exchange) CO_TRY_VOID(co_await send_contents(target.ino));
     if (auto verdict = attempts.saw(ask.from, source.ino, target.ino)) co_return *std::move(verdict);
+    if (source.present() && source.ino == target.ino && ask.from != ask.to) {
+      CO_TRY(const bool are_links, co_await has_both_names(source.ino, ask, attempts));
+      if (!are_links) {
+        co_await attempts.failed(core_.runtime(), Outcome::plan_again);
+        continue;
+      }
+    }
     if (ask.leaves)
       ask.leaves->mutable_attr()->set_ino(core_.client.new_ino(arc_for(ask.from, ask.leaves->attr().type())));
     ask.remover = remover_of(remover, target.ino);
     auto plan = plan_rename(core_.partitions, ask, source, target);
-    // Both are names of one inode, unless another mount has renamed it between the two looks.
+    // Both are names of one inode. No arc checks an empty plan, so a lookup must confirm the hints.
     if (plan && plan->parts().empty()) {
       co_await attempts.failed(core_.runtime(), Outcome::done);
       continue;
@@ -462,6 +478,30 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, MayRemo
     }
     co_return Result<void>();
   }
+}
+
+awaitable<Result<bool>> Namespace::has_both_names(Ino ino, const RenameAsk& ask, Attempts& attempts) {
+  if (core_.metadata.is_read_only(ino)) co_return true;
+  // Only the arc lists an inode's names, so it must have those in the journal.
+  CO_TRY_VOID(co_await core_.delegations.flush(ino));
+  wire::Query query;
+  query.mutable_get_inode()->set_ino(ino);
+  query.mutable_get_inode()->set_parent_only(true);
+  query.mutable_get_inode()->set_with_names(true);
+  const auto answer = co_await core_.client.query(core_.client.arc_of_ino(ino), std::move(query));
+  if (removed_meanwhile(answer.code())) co_return false;
+  CO_TRY_VOID(answer);
+  const auto& attr = answer->inode().attr();
+  attempts.saw_ctime(attr.ctime());
+  if (attr.type() == wire::FILE_DIRECTORY || attr.nlink() < 2) co_return false;
+  // An inode from before feature::kAccounting may not know all its names.
+  if (std::cmp_less(answer->names_size(), attr.nlink())) co_return true;
+  const auto has = [&](const EntryPlace& place) {
+    return std::ranges::any_of(answer->names(), [&, hash = name_hash(place.name)](const wire::NamePlace& name) {
+      return name.dir() == place.dir && name.hash() == hash;
+    });
+  };
+  co_return has(ask.from) && has(ask.to);
 }
 
 awaitable<void> Namespace::cover_moved_dentry(Ino ino, Ino from, EntryPlace to) {

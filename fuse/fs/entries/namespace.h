@@ -59,6 +59,8 @@ class Namespace {
   /// Tells the arc in the background that a file without a name is open. A change in the journal does not say so, and
   /// the mount may be cut off before its next renewal.
   void assert_open(Ino ino);
+  /// Returns true if the inode has both names at one moment, which two lookups cannot show.
+  awaitable<Result<bool>> has_both_names(Ino ino, const RenameAsk& ask, Attempts& attempts);
   awaitable<Result<void>> check_ancestors(RenameAsk ask, Found source, Found target);
   /// Returns when no other mount can change the new name while the kernel still caches it.
   awaitable<void> cover_moved_dentry(Ino ino, Ino from, EntryPlace to);

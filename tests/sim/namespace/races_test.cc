@@ -56,6 +56,37 @@ TEST_F(NameRaces, ACallGoesOnHoweverOftenItIsOvertaken) {
   }
 }
 
+TEST_F(NameRaces, AFileThatMovesBetweenTheLookupsOfARenameIsNotTakenForAHardLink) {
+  for (const auto how : {Rename::plain, Rename::no_replace, Rename::exchange})
+    for (const bool has_other_name : {false, true}) {
+      SCOPED_TRACE(testing::Message() << std::to_underlying(how) << has_other_name);
+      const Place from{here_, fresh_name()}, to{directory_in(1), "to"};
+      const auto ino = make(near, to.dir, to.name);
+      if (has_other_name) ASSERT_EQ(link(near, ino, {here_, fresh_name()}), Errc::ok);
+      // The mount remembers the file under both names.
+      ASSERT_EQ(ino_at(far, to), ino);
+      ASSERT_EQ(move(near, to, from), Errc::ok);
+      ASSERT_EQ(ino_at(far, from), ino);
+      start_rename(from, to, how);
+      stop_at([dir = to.dir](const wire::Request& request) {
+        const auto& query = request.query().query();
+        return query.lookup().dir() == dir || query.read_dir().dir() == dir;
+      });
+      ASSERT_EQ(move(near, from, to), Errc::ok);
+      EXPECT_EQ(result(), "not_found");
+    }
+}
+
+TEST_F(NameRaces, AHardLinkThatIsRenamedInTheJournalStillCounts) {
+  const auto ino = make(far, dir, "first");
+  ASSERT_EQ(link(far, ino, {dir, "second"}), Errc::ok);
+  ASSERT_TRUE(gets_delegation(dir));
+  hold_journal(1s);
+  ASSERT_EQ(move(far, {dir, "second"}, {dir, "third"}), Errc::ok);
+  EXPECT_EQ(move(far, {dir, "first"}, {dir, "third"}), Errc::ok);
+  EXPECT_EQ(ino_at(near, {dir, "first"}), ino);
+}
+
 TEST_F(NameRaces, ALookupThatOutlastsTheCloseOfItsFileShowsTheLastMode) {
   const Place place{here_, "moved"};
   const auto ino = make(far, there_, "file");
