@@ -1,4 +1,5 @@
 // Handles, inodes of snapshots, quota grants and the mount's identity outlast the worker.
+#include "fuse/fs/core/ancestors.h"
 #include "proto/snapshots/catalog.h"
 #include "proto/wire/posix/amount.h"
 #include "tests/sim/handoff/supervised.h"
@@ -134,6 +135,24 @@ TEST_F(RestartBelowQuota, AnUnusedGrantIsReturned) {
   store("small", 10);
   restart();
   EXPECT_TRUE(call(near, [&](FileSystem& other) { return make_file(other, dir, "large", 99'000, 'x'); }));
+}
+
+TEST_F(RestartBelowQuota, TheFirstCallOfAWorkerMeetsTheSealOfADeletedVolume) {
+  const auto handle = open(file);
+  const auto deleted = make(near, kRootIno, fs::kSealedName, {.type = wire::FILE_DIRECTORY, .mode = fs::kSealedMode});
+  const auto volume = make(near, deleted, "volume", kNewDirectory);
+  run(near, [&](FileSystem& other) { return other.rename(dir, "file", volume, "file", Rename::plain); });
+  const auto first_call = [&](auto work) {
+    restart();
+    files().work_for_csi();
+    return name_of(syscall(work).code());
+  };
+  EXPECT_EQ(first_call([&] { return files().write(handle, 0, Bytes::copy("2"), number); }), "read_only");
+  EXPECT_EQ(first_call([&] { return files().allocate(handle, 0, 1, Allocate::hole, number); }), "read_only");
+  EXPECT_EQ(first_call([&] { return files().set_attributes(file, {.size = 0}, number); }), "read_only");
+  EXPECT_EQ(first_call([&] { return files().set_xattr(file, "user.a", "", SetXattr::any, number); }), "read_only");
+  EXPECT_EQ(first_call([&] { return files().unlink(volume, "file", number); }), "read_only");
+  EXPECT_EQ(pread(handle), "111");
 }
 
 TEST_F(RestartBelowQuota, ARepeatedAppendIsChargedOnce) {
