@@ -20,6 +20,7 @@
 #include "tools/tree/caller.h"
 #include "tools/tree/class_walk.h"
 #include "tools/tree/paths.h"
+#include "tools/tree/snapshot_pin.h"
 #include "tools/tree/sums.h"
 
 namespace chordfs::cli {
@@ -315,11 +316,17 @@ class RollBack {
 };
 }  // namespace
 
-awaitable<Result<RolledBack>> roll_back(FileSystem& files, Undo& undo, wire::Attr then, RollBackTarget target) {
+awaitable<Result<RolledBack>> roll_back(FileSystem& files, Undo& undo, wire::Attr then, RollBackTarget target,
+                                        wire::Snapshot snapshot) {
+  SnapshotPin pin(files, std::move(snapshot));
+  CO_TRY_VOID(co_await pin.acquire(undo));
   CO_TRY(auto plan, co_await plan_roll_back(files, std::move(then), target));
+  pin.keep_after_failure();
   files.link_without_charge();
   RollBack all(files, undo, std::move(plan), target);
-  co_return co_await all.run();
+  CO_TRY(const auto counts, co_await all.run());
+  co_await pin.release();
+  co_return counts;
 }
 
 }  // namespace chordfs::cli

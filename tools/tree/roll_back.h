@@ -5,6 +5,7 @@
 // it. What goes or is replaced goes into the trash. After an interruption it can be done again. Thread: the Runtime's.
 // Errors: those of plan_roll_back() and of FileSystem, with the path.
 
+#include "proto/wire/settings.pb.h"
 #include "tools/tree/roll_back_plan.h"
 #include "tools/tree/undo.h"
 
@@ -14,7 +15,9 @@ struct RolledBack {
   std::uint64_t copied = 0, removed = 0, unchanged = 0;
 };
 
-/// `undo` gets the removal of unfinished copies, and the return of quotas that were lifted.
-awaitable<Result<RolledBack>> roll_back(FileSystem& files, Undo& undo, wire::Attr then, RollBackTarget target);
+/// `undo` gets the removal of unfinished copies, and the return of quotas that were lifted. If `snapshot` is
+/// given, its schedule does not remove it meanwhile (snapshot_pin.h).
+awaitable<Result<RolledBack>> roll_back(FileSystem& files, Undo& undo, wire::Attr then, RollBackTarget target,
+                                        wire::Snapshot snapshot = {});
 
 }  // namespace chordfs::cli

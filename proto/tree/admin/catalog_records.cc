@@ -220,6 +220,13 @@ void CatalogRecords::erase(const wire::Snapshot& snapshot) {
   if (number > kRemovalsJournaled) records_.erase(catalog_key(Table::removals, {number - kRemovalsJournaled}));
 }
 
+void CatalogRecords::set_scheduled(wire::Snapshot snapshot, bool is_scheduled) {
+  // erase() would journal a removal, for which the arcs drop the snapshot's old values.
+  count(snapshot, -1);
+  snapshot.set_scheduled(is_scheduled);
+  insert(snapshot);
+}
+
 void CatalogRecords::put_schedule(const wire::Schedule& wanted) {
   const auto key = catalog_key(Table::schedules, {wanted.dir()});
   const auto others = totals_.reserved() - reserved(wanted.dir());

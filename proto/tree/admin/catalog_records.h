@@ -51,6 +51,8 @@ class CatalogRecords : public CatalogReader {
   /// The directory must have no snapshot of this name.
   void insert(const wire::Snapshot& snapshot);
   void erase(const wire::Snapshot& snapshot);
+  /// The snapshot must be as it is stored.
+  void set_scheduled(wire::Snapshot snapshot, bool is_scheduled);
   /// An interval of 0 erases it.
   void put_schedule(const wire::Schedule& schedule);
   void set_to_unmark(std::uint64_t dir, bool is_wanted);

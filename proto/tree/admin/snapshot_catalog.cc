@@ -14,6 +14,7 @@
 #include "proto/tree/admin/ring_settings.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/outcome.h"
+#include "proto/tree/records/state.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
 
@@ -55,7 +56,9 @@ class Editor {
     const auto* hold = find_hold(settings_, change.remove().id());
     const bool is_only_released = change.has_holder() && (hold == nullptr || hold->owner() == 0);
     if (change.has_holder()) TRY_VOID(change_hold(records_, change, now_, settings_));
-    if (change.has_add()) TRY_VOID(add(change.add()));
+    const bool is_taken =
+        change.add().cut() != 0 && !change.has_holder() && supports(level_of(records_), feature::kUnscheduling);
+    if (change.has_add()) TRY_VOID(is_taken ? set_scheduled(change.add()) : add(change.add()));
     if (change.has_schedule()) TRY_VOID(set_schedule(change.schedule()));
     if (change.has_remove() && !is_only_released) TRY_VOID(remove(change.remove()));
     catalog_.count_edit(dir);
@@ -122,6 +125,18 @@ class Editor {
     snapshot.set_dir(asked.dir());
     snapshot.set_name(asked.name());
     catalog_.insert(snapshot);
+    return {};
+  }
+
+  /// A snapshot that returns to its schedule stays at least until the next one is taken.
+  Result<void> set_scheduled(const wire::Snapshot& asked) {
+    const auto found = catalog_.find(asked.dir(), asked.name());
+    if (!found || found->id() != asked.id() || found->cut() != asked.cut())
+      return {Errc::not_found, "the snapshot was removed"};
+    if (found->scheduled() == asked.scheduled()) return {};
+    if (is_held(settings_, *found)) return {Errc::not_permitted, "a mirror needs this snapshot"};
+    if (!asked.scheduled()) TRY_VOID(check_room(1, 0));
+    catalog_.set_scheduled(*found, asked.scheduled());
     return {};
   }
 

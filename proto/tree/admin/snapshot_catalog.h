@@ -5,13 +5,20 @@
 // A schedule is due at the multiples of its interval since 1970, so schedules that are due together share one cut. It
 // reserves as many snapshots as it keeps, so none can be stopped by the limit.
 //
+// From feature::kUnscheduling on, an `add` with a cut only changes whether that snapshot belongs to its schedule.
+//
 // Before feature::kSnapshotCatalog the settings themselves list everything. ListedCatalog applies the same rules to
-// them. Pure functions over records; any thread. Errors: exists; invalid (also past kSnapshotsMax or kSchedulesMax);
-// stale (wire::ChangeSnapshots::edits).
+// them. Pure functions over records; any thread. Errors: exists; not_found; invalid (also past kSnapshotsMax or
+// kSchedulesMax); stale (wire::ChangeSnapshots::edits).
 
 #include "proto/base/result.h"
 #include "proto/state/memory_records.h"
+#include "proto/wire/features.h"
 #include "proto/wire/tree.pb.h"
+
+namespace chordfs::feature {
+inline constexpr Feature kUnscheduling{9};  ///< A snapshot can leave its schedule, and return to it.
+}  // namespace chordfs::feature
 
 namespace chordfs::tree {
 

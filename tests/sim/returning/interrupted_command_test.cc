@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "proto/snapshots/catalog.h"
+#include "proto/wire/posix/inode_flags.h"
 #include "tools/cli/frame/session.h"
 #include "tools/sim/load/visitor.h"
 #include "tools/sim/scenarios/scenarios.h"
@@ -85,6 +86,51 @@ TEST(InterruptedCommand, SaysThatARestoredCopyIsIncomplete) {
     co_await undo.run(files, [&](const std::string& what, const Error& error) { said += what + ": " + error.context; });
   });
   EXPECT_TRUE(said.contains("complete /new: it may hold only a part")) << said;
+}
+
+enum class Ending { success, refusal, failure };
+
+/// Restores a snapshot of a schedule that keeps one, and takes several turns of it.
+awaitable<void> restore_scheduled(FileSystem& files, Ending ending) {
+  auto& client = dynamic_cast<RingClient&>(files.client());
+  const auto name = std::to_string(std::to_underlying(ending));
+  const auto dir = (co_await files.make(kRootIno, name, kNewDirectory, {})).value().ino();
+  EXPECT_TRUE(co_await files.make(dir, "file", {}, {}));
+  wire::Schedule schedule;
+  schedule.set_dir(dir);
+  schedule.set_every_seconds(10);
+  schedule.set_keep(1);
+  EXPECT_TRUE(co_await set_schedule(client, schedule));
+  co_await client.runtime().sleep(15s);
+  const auto snapshot = (co_await list_snapshots(client, dir)).value().at(0);
+  const auto then = co_await cli::resolve(files, "/" + name + "/.snapshots/" + snapshot.name(), cli::LastLink::follow);
+  EXPECT_TRUE(co_await files.unlink(dir, "file"));
+  const SetAttributes immutable{.flags = kFlagImmutable};
+  if (ending == Ending::refusal) EXPECT_TRUE(co_await files.set_attributes(dir, immutable));
+
+  cli::RollBackTarget target{.path = name};
+  target.directory = (co_await files.get_attributes(dir)).value();
+  target.check_exclusive = [&]() -> awaitable<Result<void>> {
+    co_await client.runtime().sleep(15s);
+    co_return ending == Ending::failure ? Error{Errc::io_error, "injected"} : Result<void>();
+  };
+  cli::Undo undo;
+  const auto done = co_await cli::roll_back(files, undo, then.value(), target, snapshot);
+  EXPECT_EQ(done.has_value(), ending == Ending::success) << name;
+  std::string said;
+  if (!done) co_await undo.run(files, [&](const std::string&, const Error& error) { said += error.context; });
+  EXPECT_EQ(said.contains("it is kept"), ending == Ending::failure) << said;
+  co_await client.runtime().sleep(15s);
+  const auto left = co_await find_snapshot(client, dir, snapshot.name());
+  EXPECT_EQ(left.value().has_value(), ending == Ending::failure) << name;
+}
+
+TEST(InterruptedCommand, AScheduleSparesTheSnapshotOfAnUnfinishedRestore) {
+  spdlog::set_level(spdlog::level::off);
+  RingWorld ring({.arc_bits = 0});
+  found_calmly(ring, 3);
+  for (const auto ending : {Ending::success, Ending::refusal, Ending::failure})
+    Visitor(ring).run([ending](FileSystem& files) { return restore_scheduled(files, ending); });
 }
 
 }  // namespace

@@ -228,7 +228,9 @@ awaitable<Result<int>> restore_snapshot(FileSystem& files, Undo& undo, SnapshotA
     CO_TRY(const auto there, co_await look_at(files, target.place));
     if (there) co_return about(path, {Errc::exists, ""});
   }
-  CO_TRY(const auto done, co_await roll_back(files, undo, then, std::move(target)));
+  CO_TRY(const auto found, co_await find_snapshot(files.client(), files.origin_of(then.ino()), asked.name));
+  const auto source = found.value_or(wire::Snapshot());
+  CO_TRY(const auto done, co_await roll_back(files, undo, then, std::move(target), source));
   if (asked.json)
     print_json(
         {{"dir", utf8(path)}, {"copied", done.copied}, {"removed", done.removed}, {"unchanged", done.unchanged}});

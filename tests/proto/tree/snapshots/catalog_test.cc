@@ -157,6 +157,38 @@ TEST_F(Catalog, DropsOnlyTheOldestOfASchedule) {
   EXPECT_EQ(kept[1].at(), now - kHour);
 }
 
+TEST_F(Catalog, KeepsASnapshotWhileItIsOutOfItsSchedule) {
+  EXPECT_EQ(schedule_hourly(10, 1), Errc::ok);
+  take();
+  wire::ChangeSnapshots change;
+  *change.mutable_add() = list(10).at(0);
+  change.mutable_add()->set_scheduled(false);
+  put_level(records, feature::kUnscheduling.first_level - 1);
+  EXPECT_EQ(edit(10, change), Errc::ok);
+  EXPECT_TRUE(list(10).at(0).scheduled());
+
+  put_level(records, feature::kUnscheduling.first_level);
+  for (int repeat = 0; repeat < 2; ++repeat) EXPECT_EQ(edit(10, change), Errc::ok);
+  EXPECT_EQ(settings().totals().removals(), 0);
+  EXPECT_EQ(settings().totals().to_unmark(), 0);
+  EXPECT_EQ(settings().totals().reserved(), 2);
+  for (int hour = 0; hour < 2; ++hour) {
+    now += kHour;
+    take();
+  }
+  ASSERT_EQ(list(10).size(), 2);
+  EXPECT_EQ(list(10).at(0).id(), change.add().id());
+
+  change.mutable_add()->set_scheduled(true);
+  EXPECT_EQ(edit(10, change), Errc::ok);
+  now += kHour;
+  take();
+  EXPECT_EQ(edit(10, change), Errc::not_found);
+  EXPECT_EQ(list(10).size(), 1);
+  EXPECT_EQ(settings().totals().count(), 1);
+  EXPECT_EQ(settings().totals().reserved(), 1);
+}
+
 TEST_F(Catalog, GivesSchedulesOfOneIntervalOneCut) {
   for (std::uint64_t dir = 10; dir < 20; ++dir, now += 60 * kSecond) {
     EXPECT_EQ(schedule_hourly(dir, 1), Errc::ok);
