@@ -19,6 +19,7 @@
 #include "tools/tree/attributes.h"
 #include "tools/tree/caller.h"
 #include "tools/tree/class_walk.h"
+#include "tools/tree/holes.h"
 #include "tools/tree/paths.h"
 #include "tools/tree/snapshot_pin.h"
 #include "tools/tree/sums.h"
@@ -55,7 +56,7 @@ class RollBack {
       : files_(files), undo_(undo), plan_(std::move(plan)), target_(target) {}
 
   awaitable<Result<RolledBack>> run() {
-    if (target_.directory.ino() == 0)
+    if (!target_.is_in_place())
       undo_.add("complete " + printable(target_.path),
                 [place = target_.place](FileSystem& files) { return check_absent(files, place); });
     undo_.add("remove unfinished copies (.chordfs-restore-*)",
@@ -99,7 +100,7 @@ class RollBack {
     }
     show_status("");
     const auto limited = co_await restore_quotas();
-    if (limited.code() == Errc::not_permitted && target_.directory.ino() == 0)
+    if (limited.code() == Errc::not_permitted && !target_.is_in_place())
       fmt::print(stderr, "Note: subdirectories of {} had quotas, which only an administrator can set.\n",
                  printable(target_.path));
     else
@@ -130,7 +131,7 @@ class RollBack {
 
   /// A quota of today that is to change must not stop the copying.
   awaitable<Result<void>> lift_quotas() {
-    if (target_.directory.ino() == 0 || std::ranges::none_of(plan_.directories, &Directory::changes_quota))
+    if (!target_.is_in_place() || std::ranges::none_of(plan_.directories, &Directory::changes_quota))
       co_return Result<void>();
     // This changes nothing, and fails if this user may not set quotas.
     const auto& top = plan_.directories.front();
@@ -281,14 +282,12 @@ class RollBack {
 
   awaitable<Result<void>> copy_contents(const Opened& from, const Opened& to) {
     CO_TRY(const auto data, co_await data_of(from.attr));
-    // The first bytes of a file without extents go into its inode, where holes count in quotas. So a byte further on
-    // gives the copy an extent, and goes when one byte of the data has its own: the quota may have no room to spare.
     const auto& ranges = data.all();
     const auto early =
         std::ranges::find_if(ranges, [](auto range) { return range.from > 0 && range.from < kInlineBytesMax; });
     if (early != ranges.end()) {
-      CO_TRY_VOID(co_await files_.write(to.handle, kInlineBytesMax, Bytes::take(std::string(1, '\0'))));
-      CO_TRY_VOID(co_await files_.flush(to.handle));
+      CO_TRY_VOID(co_await force_extents(files_, to.handle, 0));
+      // The extra byte goes before the rest is copied, because the quota may have no room to spare.
       CO_TRY_VOID(co_await copy_range(from, to, early->from, early->from + 1));
       CO_TRY_VOID(co_await flush_and_set_size(to, early->from + 1));
     }

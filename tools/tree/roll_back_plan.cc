@@ -46,14 +46,13 @@ class RollBackPlanner {
       : files_(files), then_(files.client(), snapshot.dir, snapshot.cut), today_(files.client(), snapshot.dir, 0) {}
 
   awaitable<Result<RollBackPlan>> run(wire::Attr then, RollBackTarget target) {
-    in_place_ = target.directory.ino() != 0;
     resumes_ = target.resumes;
-    const auto above = in_place_ ? target.directory.ino() : target.place.dir;
+    const auto above = target.is_in_place() ? target.directory.ino() : target.place.dir;
     CO_TRY(const auto top, co_await files_.get_attributes(above));
     top_class_ = class_of(top);
     const auto writable = co_await files_.check_writable(above);
     if (writable.code() != Errc::read_only) CO_TRY_VOID(writable);
-    if (!writable && in_place_) target.directory.set_read_only(true);
+    if (!writable && target.is_in_place()) target.directory.set_read_only(true);
     add({.name = target.place.name,
          .path = target.path,
          .then = std::move(then),
@@ -301,7 +300,7 @@ class RollBackPlanner {
   std::map<ClassNumber, Balance> by_class_;
   std::map<Ino, Ino> twins_;  ///< These files of the snapshot have several names. 0: the first one is copied.
   std::map<Ino, Linked> linked_;
-  bool in_place_ = false, resumes_ = false;
+  bool resumes_ = false;
 };
 
 }  // namespace

@@ -19,6 +19,8 @@ struct RollBackTarget {
   EntryPlace place = {};
   bool resumes = false;               ///< The directory holds nothing but an interrupted copy of the same snapshot.
   Precondition check_exclusive = {};  ///< It fails once others may be using the directory.
+
+  bool is_in_place() const { return directory.ino() != 0; }
 };
 
 struct RollBackPlan {

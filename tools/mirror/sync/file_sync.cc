@@ -1,10 +1,10 @@
 #include "tools/mirror/sync/file_sync.h"
 
 #include <algorithm>
-#include <string>
 
 #include "proto/base/at_once.h"
 #include "proto/wire/limits.h"
+#include "tools/tree/holes.h"
 
 namespace chordfs::mirror {
 
@@ -26,7 +26,8 @@ awaitable<Result<void>> FileSync::update(const Opened& copy) {
     const auto would_fill_hole = [this](const wire::Extent& run) {
       return run.offset() >= first_hole_ && run.offset() < kInlineBytesMax;
     };
-    if (std::ranges::any_of(runs, would_fill_hole)) CO_TRY_VOID(co_await force_extents(copy));
+    if (std::ranges::any_of(runs, would_fill_hole))
+      CO_TRY_VOID(co_await cli::force_extents(parts_.files, copy.handle, size_));
     CO_TRY_VOID(co_await write_segment(copy, std::move(runs)));
   }
   CO_TRY(const auto now, co_await parts_.files.get_attributes(copy.attr.ino()));
@@ -53,15 +54,6 @@ awaitable<Result<std::vector<wire::Extent>>> FileSync::next_segment() {
     if (differs) runs.push_back(std::move(run));
   }
   co_return runs;
-}
-
-/// The first bytes of a file without extents go into its inode, where holes count in quotas. So a byte past the end
-/// gives the copy an extent, and goes when update() sets the size.
-awaitable<Result<void>> FileSync::force_extents(const Opened& copy) {
-  if (size_ >= kFileBytesMax) co_return Result<void>();
-  const auto past_end = std::max<std::uint64_t>(size_, kInlineBytesMax);
-  CO_TRY_VOID(co_await parts_.files.write(copy.handle, past_end, Bytes::take(std::string(1, '\0'))));
-  co_return co_await parts_.files.flush(copy.handle);
 }
 
 awaitable<Result<void>> FileSync::write_segment(const Opened& copy, std::vector<wire::Extent> runs) {

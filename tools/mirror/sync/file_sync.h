@@ -29,7 +29,6 @@ class FileSync {
   awaitable<Result<void>> update(const Opened& copy);
   /// Returns the next extents to write and holes to punch, and moves `offset_` past them.
   awaitable<Result<std::vector<wire::Extent>>> next_segment();
-  awaitable<Result<void>> force_extents(const Opened& copy);
   awaitable<Result<void>> write_segment(const Opened& copy, std::vector<wire::Extent> runs);
 
   Parts parts_;
