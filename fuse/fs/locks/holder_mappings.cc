@@ -21,10 +21,11 @@ awaitable<HolderMappings::Writable> HolderMappings::mappings_of_last(const Inode
   const auto locked = inode.ino;
   if ((inode.write_handles == 0 || inode.shown_size() == 0) && !has_other_writers(locked)) co_return Writable();
   const auto holders = holders_.find(locked);
-  if (!find_ || holders == holders_.end() || holders->second.empty()) co_return Writable{.locked_file = true};
+  if (!find_.of_processes || holders == holders_.end() || holders->second.empty())
+    co_return Writable{.locked_file = true};
   const auto last = std::ranges::max_element(holders->second, {}, [](const auto& entry) { return entry.second; });
   std::vector<std::uint32_t> processes(1, last->first);
-  const auto find = find_;
+  const auto find = find_.of_processes;
   auto mapped = co_await find(std::move(processes), holder == Holder::waiting ? locked : 0);
   const Writable found{.locked_file = mapped.writable.erase(locked) > 0, .other_files = !mapped.writable.empty()};
   if (mapped.is_complete || !holders_.contains(locked)) co_return found;
@@ -34,14 +35,28 @@ awaitable<HolderMappings::Writable> HolderMappings::mappings_of_last(const Inode
   co_return Writable{.locked_file = true};
 }
 
+awaitable<void> HolderMappings::probe(const InodeState& inode, std::vector<wire::FileLock> held,
+                                      wire::FileLock released) {
+  const auto drop = find_.by_drop;
+  if (!drop || inode.write_handles == 0 || inode.locks.is_mapped()) co_return;
+  std::uint64_t first = kLockEndMax, last = 0;
+  for (const auto& lock : held) {
+    const auto from = std::max(lock.start(), released.start()), to = std::min(lock.end(), released.end());
+    if (lock.type() != wire::FileLock::EXCLUSIVE || from > to || from >= inode.shown_size()) continue;
+    first = std::min(first, from);
+    last = std::max(last, to);
+  }
+  if (first <= last) co_await drop(inode.ino, first, last);
+}
+
 awaitable<Result<void>> HolderMappings::write_back(Ino locked) {
   const auto holders = holders_.find(locked);
   if (holders == holders_.end()) co_return Result<void>();
   const auto last_note = notes_;
-  if (find_ && has_other_writers(locked)) {
+  if (find_.of_processes && has_other_writers(locked)) {
     std::vector<std::uint32_t> processes;
     for (const auto& [process, note] : holders->second) processes.push_back(process);
-    const auto find = find_;
+    const auto find = find_.of_processes;
     const auto mapped = co_await find(std::move(processes), 0);
     for (const auto ino : mapped.shared) {
       const auto file = core_.inodes.find(ino);

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <vector>
 
 #include "fuse/fs/data/write_behind.h"
 #include "fuse/fs/locks/mapped_files.h"
@@ -35,6 +36,9 @@ class HolderMappings {
   /// that waits for this call cannot be exiting, so it is examined in a cheaper way.
   enum class Holder : std::uint8_t { waiting, may_exit };
   awaitable<Writable> mappings_of_last(const InodeState& inode, Holder holder);
+  /// Has the kernel write back the bytes that `released` takes from the exclusive locks in `held`. A dirty page among
+  /// them marks the file as mapped, whatever /proc shows. The file's other pages stay cached.
+  awaitable<void> probe(const InodeState& inode, std::vector<wire::FileLock> held, wire::FileLock released);
   /// Writes back and commits the other files that the noted processes have mapped, and then forgets these processes.
   /// It fails if dirty data is left, which would land under the next holder's lock.
   awaitable<Result<void>> write_back(Ino locked);

@@ -107,6 +107,9 @@ awaitable<Result<void>> FileLocks::flush_before_release(std::shared_ptr<InodeSta
   if (const auto* kept = inode->locks.kept();
       kept && !released.mapped() && core_.inodes.has_kernel() &&
       std::ranges::count(kept->of(owner_of(released)), wire::FileLock::EXCLUSIVE, &wire::FileLock::type) > 0) {
+    // At a close the kernel has written the pages back by itself.
+    if (holder == HolderMappings::Holder::waiting)
+      co_await mappings_.probe(*inode, kept->of(owner_of(released)), released);
     const auto mapped = co_await mappings_.mappings_of_last(*inode, holder);
     has_dirty_pages = inode->shown_size() > 0 && (inode->locks.is_mapped() || mapped.locked_file);
     if (mapped.other_files) CO_TRY_VOID(co_await mappings_.write_back(inode->ino));

@@ -1,5 +1,5 @@
 #pragma once
-// FUSE does not tell of mappings, so the filesystem asks its mount which files a process has mapped.
+// FUSE does not tell of mappings, so the filesystem asks its mount to find them.
 
 #include <cstdint>
 #include <functional>
@@ -16,8 +16,13 @@ struct MappedFiles {
   std::set<Ino> writable = {};  ///< Those of these files still are.
   bool is_complete = true;      ///< It is false if a running process could not be examined.
 };
-/// Unless `repeated_for` is 0, the answer may be that of a recent call for the same file. The processes
-/// must then be waiting for the mount.
-using FindMappedFiles = std::function<awaitable<MappedFiles>(std::vector<std::uint32_t> processes, Ino repeated_for)>;
+
+struct FindMappedFiles {
+  /// Unless `repeated_for` is 0, the answer may be that of a recent call for the same file. The processes
+  /// must then be waiting for the mount.
+  std::function<awaitable<MappedFiles>(std::vector<std::uint32_t> processes, Ino repeated_for)> of_processes = {};
+  /// Drops the pages from byte `first` to byte `last`. The kernel writes the dirty ones back, whoever has mapped them.
+  std::function<awaitable<void>(Ino ino, std::uint64_t first, std::uint64_t last)> by_drop = {};
+};
 
 }  // namespace chordfs

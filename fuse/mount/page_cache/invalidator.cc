@@ -116,19 +116,19 @@ Invalidator::Locked Invalidator::writing(Ino ino, std::uint64_t offset, std::uin
 
 // ---- Dropping ----
 
-Invalidator::Jobs Invalidator::begin(Ino ino, const File& file, std::uint64_t from) {
+Invalidator::Jobs Invalidator::begin(Ino ino, const File& file, std::uint64_t from, std::uint64_t to) {
   Jobs jobs;
   std::vector<Range> locked(file.locked.begin(), file.locked.end()), others;
   std::ranges::sort(locked, {}, &Range::begin);
   for (const auto& range : locked) {
-    if (range.end <= from) continue;
+    if (range.end <= from || (to != 0 && range.begin >= to)) continue;
     if (range.begin > from) others.push_back({from, range.begin});
     from = std::max(from, range.end);
     const bool read_too = std::ranges::any_of(
         locked, [&](const Range& other) { return other.surely && other.begin < range.end && range.begin < other.end; });
     if (!range.surely && !read_too) jobs.push_back(begin_drop(ino, {range}));
   }
-  others.push_back({from, 0});
+  if (to == 0 || from < to) others.push_back({from, to});
   jobs.push_back(begin_drop(ino, std::move(others)));
   return jobs;
 }
@@ -165,8 +165,9 @@ awaitable<void> Invalidator::drop_pages_from(Ino ino, std::uint64_t offset) {
   co_await drop(ino, from);
 }
 
-awaitable<void> Invalidator::drop_pages_if_any(Ino ino) {
-  if (!has_no_pages_from(ino, 0) || files_.contains(ino)) co_await drop(ino, 0);
+awaitable<void> Invalidator::drop_range(Ino ino, std::uint64_t first, std::uint64_t last) {
+  const auto to = last < kFileBytesMax ? page_of(last) + page_bytes() : 0;
+  if (!has_no_pages_from(ino, first) || files_.contains(ino)) co_await drop(ino, page_of(first), to);
 }
 
 awaitable<void> Invalidator::finish_drops(Ino ino) {
@@ -179,7 +180,7 @@ awaitable<void> Invalidator::finish_drops(Ino ino) {
   while (is_dropping()) co_await progress_.wait();
 }
 
-awaitable<void> Invalidator::drop(Ino ino, std::uint64_t from) {
+awaitable<void> Invalidator::drop(Ino ino, std::uint64_t from, std::uint64_t to) {
   const auto file = files_.try_emplace(ino).first;
   const auto number = ++drops_begun_;
   file->second.drops.insert(number);
@@ -197,8 +198,8 @@ awaitable<void> Invalidator::drop(Ino ino, std::uint64_t from) {
     if (ending_) co_return;
     const auto arrivals = file->second.arrivals;
     const auto fills = file->second.fills;
-    const bool drops_all = from == 0 && file->second.locked.empty();
-    const auto jobs = begin(ino, file->second, from);
+    const bool drops_all = from == 0 && to == 0 && file->second.locked.empty();
+    const auto jobs = begin(ino, file->second, from, to);
     // The last job covers the pages that no request had locked. If a request came since, it may have locked some of
     // them, and the job waits for it: then the drop begins again and leaves those pages out.
     do {

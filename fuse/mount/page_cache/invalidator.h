@@ -33,6 +33,7 @@
 #include "fuse/fs/ino.h"
 #include "proto/base/lru.h"
 #include "proto/base/task.h"
+#include "proto/wire/limits.h"
 
 namespace chordfs::mount {
 
@@ -64,11 +65,13 @@ class Invalidator {
   /// it is stopped, or was not started.)
   awaitable<void> drop_pages(Ino ino) { return drop(ino, 0); }
   /// Does the same, unless the kernel has no pages of the file. Then no reply with attributes is invalidated either.
-  awaitable<void> drop_pages_if_any(Ino ino);
+  awaitable<void> drop_pages_if_any(Ino ino) { return drop_range(ino, 0, kFileBytesMax); }
   /// The same for the pages from this byte on, for a write past them: called before it, so that what programs changed
   /// of them through memory is written back first and not over it, and after it. Reads of them that are under way are
   /// to be done again (Locked::is_old). Returns at once if the kernel has no such pages, as most logs have none.
   awaitable<void> drop_pages_from(Ino ino, std::uint64_t offset);
+  /// Drops only the pages from byte `first` to byte `last`, which may be kFileBytesMax.
+  awaitable<void> drop_range(Ino ino, std::uint64_t first, std::uint64_t last);
   /// Returns true if neither drop_pages_from() nor settle() would have anything to do.
   bool is_settled_from(Ino ino, std::uint64_t offset) {
     return has_no_pages_from(ino, offset) && !has_background_drop(ino);
@@ -171,9 +174,10 @@ class Invalidator {
   /// The kernel gets pages of the file, up to this byte.
   void fills(Ino ino, std::uint64_t end);
   bool has_no_pages_from(Ino ino, std::uint64_t offset);
-  awaitable<void> drop(Ino ino, std::uint64_t from);
-  /// One for all pages from `from` on that are not locked, and one for each that perhaps is.
-  Jobs begin(Ino ino, const File& file, std::uint64_t from);
+  /// A `to` of 0 stands for the end of the file.
+  awaitable<void> drop(Ino ino, std::uint64_t from, std::uint64_t to = 0);
+  /// One for all of these pages that are not locked, and one for each that perhaps is.
+  Jobs begin(Ino ino, const File& file, std::uint64_t from, std::uint64_t to);
   bool is_over(const Jobs& jobs);
   /// Looks at the job's thread once more. Returns true if it waits for a page that a request keeps locked.
   bool is_blocked(Job& job);

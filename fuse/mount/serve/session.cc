@@ -176,7 +176,8 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   target_.trace.start(device_);
   operations_.start(device_);
   mappings_.emplace(runtime_, device_, std::bind_front(&Invalidator::call, &invalidator_));
-  files_.find_mappings_with(std::bind_front(&ProcessMappings::find, &*mappings_));
+  files_.find_mappings_with({.of_processes = std::bind_front(&ProcessMappings::find, &*mappings_),
+                             .by_drop = std::bind_front(&Invalidator::drop_range, &invalidator_)});
   files_.before_confirming_releases([this] { return wait_for_queued_requests(); });
   if (files_.client().timeout() > 0s) interrupted_calls_.start(device);
   if (kept_.resumes()) {

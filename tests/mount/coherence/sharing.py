@@ -295,12 +295,13 @@ def a_lock_file_passes_a_mapping_of_another_file_on():
                     lock(guard, fcntl.LOCK_UN)
 
 
-def an_unlock_leaves_no_dirty_page():
-    def dirty_kib():
-        with open("/proc/self/smaps") as maps:
-            fields = maps.read().split("/unlocked\n")[1].split("VmFlags")[0].split()
-        return sum(int(fields[fields.index(name) + 1]) for name in ("Shared_Dirty:", "Private_Dirty:"))
+def dirty_kib(file):
+    with open("/proc/self/smaps") as maps:
+        fields = maps.read().split(f"/{os.path.basename(file.name)}\n")[1].split("VmFlags")[0].split()
+    return sum(int(fields[fields.index(name) + 1]) for name in ("Shared_Dirty:", "Private_Dirty:"))
 
+
+def an_unlock_leaves_no_dirty_page():
     with open(f"{MOUNTS[0]}/unlocked", "w+b") as file, open(f"{MOUNTS[0]}/unlocked.lock", "wb") as lock_file:
         file.truncate(PAGE)
         with mmap.mmap(file.fileno(), PAGE) as mapping:
@@ -308,7 +309,30 @@ def an_unlock_leaves_no_dirty_page():
                 fcntl.flock(locked, fcntl.LOCK_EX)
                 mapping[0] += 1
                 fcntl.flock(locked, fcntl.LOCK_UN)
-                assert dirty_kib() == 0, (locked.name, turn)
+                assert dirty_kib(file) == 0, (locked.name, turn)
+
+
+def an_unlock_writes_back_the_stores_of_another_process():
+    def store(file, has_stored, is_unlocked):
+        with mmap.mmap(file.fileno(), 0) as mapping:
+            mapping[2 * PAGE] = 1
+            has_stored.set()
+            is_unlocked.wait()
+            assert dirty_kib(file) == 0, file.name
+
+    locks = (fcntl.flock, lambda file, how: fcntl.lockf(file, how, 2, 2 * PAGE - 1))
+    for number, (lock, release) in enumerate(itertools.product(locks, (fcntl.LOCK_UN, fcntl.LOCK_SH))):
+        with open(f"{MOUNTS[0]}/foreign{number}", "w+b") as file:
+            file.truncate(4 * PAGE)
+            lock(file, fcntl.LOCK_EX)
+            has_stored, is_unlocked = multiprocessing.Event(), multiprocessing.Event()
+            child = multiprocessing.Process(target=store, args=(file, has_stored, is_unlocked), daemon=True)
+            child.start()
+            has_stored.wait()
+            lock(file, release)
+            is_unlocked.set()
+            child.join()
+            assert child.exitcode == 0
 
 
 def the_close_of_a_description_leaves_the_lock_of_the_next():
@@ -389,7 +413,8 @@ for test in (a_lookup_does_not_hide_the_end_from_an_open_file, a_mapped_write_do
              a_reader_does_not_zero_a_write_after_a_truncation,
              readers_never_see_half_a_transaction, locked_updates_are_not_lost,
              each_kind_of_lock_excludes_and_passes_a_mapping_on, a_lock_file_passes_a_mapping_of_another_file_on,
-             an_unlock_leaves_no_dirty_page, the_close_of_a_description_leaves_the_lock_of_the_next,
+             an_unlock_leaves_no_dirty_page, an_unlock_writes_back_the_stores_of_another_process,
+             the_close_of_a_description_leaves_the_lock_of_the_next,
              a_lock_holder_reads_up_to_the_end_that_the_last_one_left):
     test()
     print(test.__name__.replace("_", " "), flush=True)
