@@ -96,6 +96,30 @@ cmp "$m/mapped/file" "$(at two)/mapped/file" || fail "the writer's mount shows p
 rm -r "$m/mapped"
 step "mapped pages beyond a quota are reported, and leave the page cache"
 
+mkdir "$m/sparse"
+chordfs quota set /sparse --size 64K
+may_lose one /sparse/file
+python3 - "$m/sparse/file" "$(at two)/sparse/file" <<'END' || fail "stores beside refused pages"
+import errno, mmap, os, sys
+from errors import error_of
+DATA, RESERVED, SIZE = 5000, 8192, 256 << 10
+file = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
+os.write(file, b"o" * DATA)
+os.posix_fallocate(file, SIZE - RESERVED, RESERVED)
+os.fsync(file)
+with mmap.mmap(file, SIZE) as pages:
+    assert pages[:DATA + 1] == b"o" * DATA + b"\0"
+    pages[:] = b"x" * SIZE
+    assert error_of(pages.flush) == errno.EDQUOT
+with open(sys.argv[2], "rb") as other:
+    found = other.read()
+assert found.startswith(b"x" * DATA) and found.endswith(b"x" * RESERVED), found.count(b"x")
+assert found.count(b"x") <= 64 << 10
+END
+must_fail "the sync of the mount" sync "$m"
+rm -r "$m/sparse"
+step "stores that need no quota are written beside those that it refuses"
+
 mkdir "$m/parts"
 chordfs quota set /parts --size 2M
 python3 - "$m/parts/file" "$(at two)/parts/file" <<'END' || fail "a refused direct write"
