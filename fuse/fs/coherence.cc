@@ -362,6 +362,7 @@ awaitable<void> Coherence::flush_recalled(std::shared_ptr<InodeState> inode, std
 awaitable<void> Coherence::commit_acknowledged(std::shared_ptr<InodeState> inode) {
   while (inode->writer.is_recalled() && inode->writing.unsent().owes() && !core_.tasks.stopping()) {
     const auto done = co_await writes_.commit(inode, WriteBehind::After::recall);
+    if (done.code() == Errc::disk_full) co_await locks_.asked_back_without_space(inode);
     if (!done && inode->writing.unsent().owes()) co_await core_.runtime().sleep(kCommitAgainAfter);
   }
 }

@@ -16,14 +16,6 @@ namespace chordfs::fs {
 namespace {
 constexpr Duration kGiveUpAgainAfter = 1s;
 constexpr Duration kGivingUpPoll = 20ms;
-
-bool covers_file(const wire::FileLock& lock) {
-  return lock.start() == 0 && lock.end() == kLockEndMax;
-}
-
-bool locks_file_exclusively(const wire::FileLock& lock) {
-  return lock.type() == wire::FileLock::EXCLUSIVE && lock.kind() != wire::FileLock::KEPT && covers_file(lock);
-}
 }  // namespace
 
 // ---- Locking ----
@@ -88,6 +80,9 @@ awaitable<Result<bool>> FileLocks::set(std::shared_ptr<OpenFile> file, wire::Fil
       co_return *lost;
     co_return false;
   }
+  // The owner's earlier release waits for this commit, and on a full ring only that tells why.
+  if (!interruption && giving_up_.contains({inode->ino, owner_of(lock)}) && !inode->writing.unsent().empty())
+    CO_TRY_VOID(co_await writes_.commit(inode));
   CO_TRY_VOID(co_await wait_for_giving_up(inode->ino, owner_of(lock), interruption.get()));
   CO_TRY_VOID(core_.abandoned.check(co_await asio::this_coro::cancellation_state));
   CO_TRY(auto here, co_await lock_here(file, lock, interruption != nullptr));

@@ -57,6 +57,8 @@ class FileLocks {
 
   /// Another mount wants a lock. Returns when the arc has all that were kept here, or the mount stops.
   awaitable<void> asked_back(std::shared_ptr<InodeState> inode);
+  /// Tries that once although the file's dirty data finds no space, so that the arc can refuse a lock without waiting.
+  awaitable<void> asked_back_without_space(std::shared_ptr<InodeState> inode);
   /// Hands over kept locks without a lease, which no other mount could recall, and idle shared delegations. Keeps the
   /// leases in use by which leaders ask for releases. Call now and then.
   void look_after_kept();

@@ -1,4 +1,5 @@
 // Locks that this mount keeps to itself, and how the arc gets them back.
+#include <algorithm>
 #include <utility>
 
 #include "fuse/fs/locks/lock_notes.h"
@@ -15,6 +16,11 @@ constexpr Duration kHandOverAgainAfter = 200ms;
 /// may add two.
 constexpr std::size_t kKeptMax = 100;
 static_assert(kKeptMax + 2 < kStepsPerPartMax);
+
+bool is_locked_whole(const InodeState& inode) {
+  const auto* kept = inode.locks.kept();
+  return kept != nullptr && std::ranges::any_of(kept->all(), locks_file_exclusively);
+}
 }  // namespace
 
 bool FileLocks::keeps(const InodeState& inode) {
@@ -142,8 +148,10 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
   const auto session = core_.session.number();
   // The next holder must see what was written under these locks.
   co_await write_back_mappings(*inode);
-  CO_TRY_VOID(co_await mappings_.write_back(inode->ino));
-  CO_TRY_VOID(co_await writes_.commit(inode));
+  auto flushed = co_await mappings_.write_back(inode->ino);
+  if (flushed) flushed = co_await writes_.commit(inode);
+  // A lock of the whole file keeps that holder out as well as the delegation does, and its release flushes too.
+  if (flushed.code() != Errc::disk_full || !is_locked_whole(*inode)) CO_TRY_VOID(flushed);
   wire::Step last;
   *last.mutable_set_lock() = whole_file(inode->ino, kKeeper);
   auto transaction = transaction_of(core_.client, inode->ino, std::move(last));
@@ -185,6 +193,10 @@ awaitable<void> FileLocks::asked_back(std::shared_ptr<InodeState> inode) {
                          inode->locks.keeps_only_shared() ? wire::FileLock::SHARED : wire::FileLock::EXCLUSIVE,
                          core_.runtime().now());
   co_await hand_over_until_done(std::move(inode));
+}
+
+awaitable<void> FileLocks::asked_back_without_space(std::shared_ptr<InodeState> inode) {
+  if (is_locked_whole(*inode)) std::ignore = co_await hand_over(std::move(inode));
 }
 
 void FileLocks::look_after_kept() {

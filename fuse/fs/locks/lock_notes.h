@@ -5,6 +5,14 @@
 
 namespace chordfs::fs {
 
+inline bool covers_file(const wire::FileLock& lock) {
+  return lock.start() == 0 && lock.end() == kLockEndMax;
+}
+
+inline bool locks_file_exclusively(const wire::FileLock& lock) {
+  return lock.type() == wire::FileLock::EXCLUSIVE && lock.kind() != wire::FileLock::KEPT && covers_file(lock);
+}
+
 /// All bytes of the file, by this owner. Default: unlocked.
 inline wire::SetLock whole_file(Ino ino, LockOwner owner, wire::FileLock::Type type = wire::FileLock::NONE) {
   wire::SetLock step;

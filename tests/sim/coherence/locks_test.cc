@@ -81,6 +81,30 @@ TEST_P(AnyLock, StaysIfTheFlushOfItsReleaseFails) {
   EXPECT_EQ(pread(near, rival), "22222");
 }
 
+TEST_P(AnyLock, RefusesWithoutWaitingWhileItsDataFindsNoSpace) {
+  ASSERT_EQ(lock(far, held, bsd_lock(kWrlck)), Errc::ok);
+  ASSERT_EQ(lock(far, held), Errc::ok);
+  write_dirty(file);
+  refuse(Errc::disk_full, &wire::Step::has_commit);
+  ASSERT_EQ(lock(far, held, bsd_lock(kUnlck)), Errc::disk_full);
+  EXPECT_LT(time_of([&] { EXPECT_EQ(lock(near, rival, bsd_lock(kWrlck)), Errc::would_block); }), 1s);
+  ASSERT_EQ(close_held(), Errc::disk_full);
+  EXPECT_LT(time_of([&] { EXPECT_EQ(lock(far, held), Errc::disk_full); }), 1s);
+  refuse_nothing();
+  wait(3s);
+  EXPECT_EQ(lock(near, rival), Errc::ok);
+  EXPECT_EQ(pread(near, rival), "22222");
+}
+
+TEST_P(AnyLock, RefusesWithoutWaitingWhileItsMappedPagesFindNoSpace) {
+  ASSERT_EQ(lock(far, held, posix_lock(kWrlck)), Errc::ok);
+  refuse(Errc::disk_full, &wire::Step::has_commit);
+  ASSERT_EQ(write_mapped(), Errc::ok);
+  ASSERT_EQ(lock(far, held, posix_lock(kUnlck)), Errc::disk_full);
+  EXPECT_LT(time_of([&] { EXPECT_EQ(lock(near, rival, byte_lock(0)), Errc::would_block); }), 1s);
+  refuse_nothing();
+}
+
 TEST_P(AnyLock, FlushesWhenTheCloseOfAReaderReleasesIt) {
   ASSERT_EQ(lock(far, held), Errc::ok);
   const auto reader = open(far, file, Access::read_only);
