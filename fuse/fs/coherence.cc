@@ -333,7 +333,7 @@ awaitable<void> Coherence::give_back_inode(Ino ino, bool writing) {
   while (!co_await dropped.wait_for(core_.runtime(), MappedWrites::kDropStalledAfter)) {
     // A truncation holds up the drop of dirty pages, and may itself wait for the mount that asks.
     const bool is_truncating = core_.mapped.is_truncating(ino);
-    if (is_truncating && inode->locks.is_mapped()) break;
+    if (is_truncating && (inode->locks.is_mapped() || locks_.mappings().is_drop_blocked(ino))) break;
     if (core_.runtime().now() >= stuck_at && (is_truncating || core_.mapped.is_stuck())) break;
   }
 }

@@ -39,6 +39,7 @@ class HolderMappings {
   /// Has the kernel write back the bytes that `released` takes from the exclusive locks in `held`. A dirty page among
   /// them marks the file as mapped, whatever /proc shows. The file's other pages stay cached.
   awaitable<void> probe(const InodeState& inode, std::vector<wire::FileLock> held, wire::FileLock released);
+  bool is_drop_blocked(Ino ino) const { return find_.is_drop_blocked(ino); }
   /// Writes back and commits the other files that the noted processes have mapped, and then forgets these processes.
   /// It fails if dirty data is left, which would land under the next holder's lock.
   awaitable<Result<void>> write_back(Ino locked);

@@ -23,6 +23,8 @@ struct FindMappedFiles {
   std::function<awaitable<MappedFiles>(std::vector<std::uint32_t> processes, Ino repeated_for)> of_processes = {};
   /// Drops the pages from byte `first` to byte `last`. The kernel writes the dirty ones back, whoever has mapped them.
   std::function<awaitable<void>(Ino ino, std::uint64_t first, std::uint64_t last)> by_drop = {};
+  /// Returns true if a drop of the file's pages is asleep in the kernel, as it is at a dirty page.
+  std::function<bool(Ino ino)> is_drop_blocked = [](Ino) { return false; };
 };
 
 }  // namespace chordfs

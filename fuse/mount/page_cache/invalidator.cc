@@ -146,6 +146,14 @@ bool Invalidator::is_blocked(Job& job) {
   return job.waits >= kLooks;
 }
 
+bool Invalidator::is_drop_blocked(Ino ino) const {
+  const auto file = files_.find(ino);
+  return file != files_.end() && std::ranges::any_of(file->second.drops, [this](const auto& running) {
+           const auto& job = running.second;
+           return job && !job->done && job->thread != 0 && kernel_.waits(job->thread);
+         });
+}
+
 bool Invalidator::has_no_pages_from(Ino ino, std::uint64_t offset) {
   const auto* none = without_pages_.find(ino);
   return none != nullptr && *none <= page_of(offset);
@@ -175,7 +183,7 @@ awaitable<void> Invalidator::finish_drops(Ino ino) {
   if (has_background_drop(ino)) co_return co_await drop_pages_if_any(ino);
   const auto is_dropping = [this, ino, last = drops_begun_] {
     const auto file = files_.find(ino);
-    return file != files_.end() && !file->second.drops.empty() && *file->second.drops.begin() <= last;
+    return file != files_.end() && !file->second.drops.empty() && file->second.drops.begin()->first <= last;
   };
   while (is_dropping()) co_await progress_.wait();
 }
@@ -183,7 +191,7 @@ awaitable<void> Invalidator::finish_drops(Ino ino) {
 awaitable<void> Invalidator::drop(Ino ino, std::uint64_t from, std::uint64_t to) {
   const auto file = files_.try_emplace(ino).first;
   const auto number = ++drops_begun_;
-  file->second.drops.insert(number);
+  auto& last_job = file->second.drops[number];
   // These pages are left out, and stay cached if msync(2) has sent them.
   for (auto& range : file->second.locked) {
     range.old |= range.back;
@@ -200,6 +208,7 @@ awaitable<void> Invalidator::drop(Ino ino, std::uint64_t from, std::uint64_t to)
     const auto fills = file->second.fills;
     const bool drops_all = from == 0 && to == 0 && file->second.locked.empty();
     const auto jobs = begin(ino, file->second, from, to);
+    last_job = jobs.back();
     // The last job covers the pages that no request had locked. If a request came since, it may have locked some of
     // them, and the job waits for it: then the drop begins again and leaves those pages out.
     do {

@@ -26,7 +26,6 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <set>
 #include <thread>
 #include <vector>
 
@@ -90,6 +89,8 @@ class Invalidator {
   awaitable<void> throttle_raises(Ino ino);
   /// Call this before the reply to a truncation, which a raise in flight would undo.
   awaitable<void> wait_for_raise(Ino ino);
+  /// Returns true if a drop that somebody waits for is asleep in the kernel, and not merely slow.
+  bool is_drop_blocked(Ino ino) const;
   bool has_background_drop(Ino ino) const { return later_.contains(ino); }
   /// From now on was_notified() tells whether the kernel has got an invalidation or a size for the file, or the reply
   /// to a write during a read.
@@ -118,11 +119,13 @@ class Invalidator {
     bool skipped = false;  ///< An invalidation has left these pages out.
     std::uint64_t number = 0;
   };
+  struct Job;
   struct File {
     std::list<Range> locked;
-    std::uint64_t arrivals = 0;     ///< Of requests that lock pages.
-    std::uint64_t fills = 0;        ///< Of requests that give the kernel pages.
-    std::set<std::uint64_t> drops;  ///< The numbers of those in progress.
+    std::uint64_t arrivals = 0;  ///< Of requests that lock pages.
+    std::uint64_t fills = 0;     ///< Of requests that give the kernel pages.
+    /// Those in progress by their numbers, each with the job for the pages that are not locked.
+    std::map<std::uint64_t, std::shared_ptr<Job>> drops;
   };
   using Files = std::map<Ino, File>;
 

@@ -177,7 +177,8 @@ Problem Session::mount(const std::string& path, const std::vector<std::string>& 
   operations_.start(device_);
   mappings_.emplace(runtime_, device_, std::bind_front(&Invalidator::call, &invalidator_));
   files_.find_mappings_with({.of_processes = std::bind_front(&ProcessMappings::find, &*mappings_),
-                             .by_drop = std::bind_front(&Invalidator::drop_range, &invalidator_)});
+                             .by_drop = std::bind_front(&Invalidator::drop_range, &invalidator_),
+                             .is_drop_blocked = std::bind_front(&Invalidator::is_drop_blocked, &invalidator_)});
   files_.before_confirming_releases([this] { return wait_for_queued_requests(); });
   if (files_.client().timeout() > 0s) interrupted_calls_.start(device);
   if (kept_.resumes()) {

@@ -15,7 +15,9 @@ struct BlockedCommits final : ForwardingClient {
   bool leases() const override { return true; }
   void lease(LeaseHolder& mount) override { holder = &mount; }
   awaitable<Result<wire::Answer>> send(wire::Transaction transaction, Sending how) override {
-    if (transaction.parts(0).steps(0).has_commit()) co_await unblocked();
+    const bool waits =
+        transaction.parts(0).steps(0).has_commit() || transaction.parts(0).steps(0).set_attr().has_size();
+    if (waits) co_await unblocked();
     co_return co_await ForwardingClient::send(std::move(transaction), std::move(how));
   }
   awaitable<void> unblocked() {
@@ -80,6 +82,20 @@ TEST_F(BlockedWriteBack, GivesWayToTheRecallOfAnyFileWithinBoundedMemory) {
   EXPECT_FALSE(is_returned);
   EXPECT_EQ(replies_within(5s), 0U);
   EXPECT_TRUE(is_returned);
+}
+
+TEST_F(BlockedWriteBack, GivesWayEarlyToTheRecallOfATruncatedFileOnlyIfItsDropIsBlocked) {
+  bool is_asleep = false;
+  files.find_mappings_with({.is_drop_blocked = [&is_asleep](Ino) { return is_asleep; }});
+  send(FUSE_SETATTR, other, fuse_setattr_in{.valid = FATTR_SIZE, .size = 1});
+  ASSERT_EQ(replies_within(100ms), 0U);
+  served->calls.spawn("recall", recall_other());
+  replies_within(1s);
+  EXPECT_FALSE(is_returned);
+  is_asleep = true;
+  replies_within(1s);
+  EXPECT_TRUE(is_returned);
+  files.find_mappings_with({});
 }
 
 TEST_F(BlockedWriteBack, KeepsTheLockOfAPageThatWaitsAtTheDirtyLimit) {
