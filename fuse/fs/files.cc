@@ -318,9 +318,12 @@ awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inod
       call != 0 && core_.memos.generation() > 0 && !taken.empty() && taken.back().head().call() == call)
     co_return Quotas::Charge();
   // The program has changed a mapped page earlier, and could not be told.
-  if (source != Source::mapping || inode->is_drained) CO_TRY_VOID(co_await core_.ancestors.check_writable(inode->attr));
-  // No drain writes back the pages of a deleted volume, so they are refused at once.
-  if (source == Source::mapping) CO_TRY_VOID(co_await core_.ancestors.check_unsealed(inode->ino));
+  if (source != Source::mapping || inode->is_drained) {
+    CO_TRY_VOID(co_await core_.ancestors.check_writable(inode->attr));
+  } else {
+    // No drain writes back the pages of a deleted volume, so they are refused at once.
+    CO_TRY_VOID(co_await core_.ancestors.check_unsealed(inode->ino));
+  }
   co_return co_await quotas_.charge_bytes(std::move(inode), offset, bytes);
 }
 

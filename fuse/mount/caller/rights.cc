@@ -6,14 +6,11 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <filesystem>
 #include <fstream>
-#include <future>
 #include <iterator>
 #include <sstream>
 #include <system_error>
-#include <thread>
 #include <utility>
 
 #include "proto/wire/posix/inode_flags.h"
@@ -44,21 +41,6 @@ bool maps(const std::string& map, std::uint64_t id) {
 
 bool maps_owner(const Rights& rights, const wire::Attr& file) {
   return maps(rights.uid_map, file.uid()) && maps(rights.gid_map, file.gid());
-}
-
-/// Returns true if that is so or unknown. Another thread reads the arguments, because that takes the process's mmap
-/// lock, whose holder may be waiting for this mount.
-bool may_have_argument(pid_t process, const std::string& argument) {
-  constexpr std::chrono::seconds kReadWithin{1};
-  std::packaged_task<std::string()> read([path = proc_path(process, "cmdline")] { return text_of(path); });
-  auto arguments = read.get_future();
-  try {
-    std::thread(std::move(read)).detach();
-  } catch (const std::system_error&) {
-    return true;
-  }
-  return arguments.wait_for(kReadWithin) != std::future_status::ready ||
-         arguments.get().contains('\0' + argument + '\0');
 }
 }  // namespace
 
@@ -119,7 +101,12 @@ Gateway gateway_kind_of(pid_t process) {
   if (command == "ganesha.nfsd" || command == "nfsd") return Gateway::nfs;
   // Samba appends the client's address.
   if (command == "smbd" || command.starts_with("smbd[")) return Gateway::other;
-  return command == "rclone" && may_have_argument(process, "serve") ? Gateway::other : Gateway::none;
+  return command == "rclone" ? Gateway::by_arguments : Gateway::none;
+}
+
+Gateway gateway_by_arguments(pid_t process) {
+  const auto arguments = text_of(proc_path(process, "cmdline"));
+  return arguments.contains(fmt::format("{0}serve{0}", '\0')) ? Gateway::other : Gateway::none;
 }
 
 Rights own_rights() {

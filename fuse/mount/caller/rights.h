@@ -44,8 +44,11 @@ std::string status_of(pid_t thread);
 std::istringstream fields_in(std::string_view status, std::string_view line);
 std::string command_of(pid_t thread);
 /// A gateway acts for many programs on other machines. `nfs` is nfs-ganesha or the kernel's NFS server.
-enum class Gateway : std::uint8_t { none, nfs, other };
+enum class Gateway : std::uint8_t { none, nfs, other, by_arguments };
 Gateway gateway_kind_of(pid_t process);
+/// Decides `by_arguments`. It is not for the event loop, because it takes the process's mmap lock, whose holder may be
+/// waiting for this mount.
+Gateway gateway_by_arguments(pid_t process);
 /// Returns the user of a request that has come with `sent`, or kNoId.
 inline std::uint32_t uid_of(pid_t thread, std::uint32_t sent) {
   return sent != kNoId ? sent : file_id_in(status_of(thread), "Uid");

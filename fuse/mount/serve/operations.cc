@@ -105,7 +105,7 @@ awaitable<void> Operations::get_attributes(Request request, Ino ino, Handle hand
   const bool is_removed = attr && attr->type() == wire::FILE_DIRECTORY && attr->nlink() == 0;
   // The kernel asks this before each use of the directory. An NFS client would take ENOENT for the answer about its
   // path, which may lead to a new directory.
-  if (is_removed && gateway_kind_of(process_of(request.process())) == Gateway::nfs) co_return request.finish(ESTALE);
+  if (is_removed && calling_process(request).gateway == Gateway::nfs) co_return request.finish(ESTALE);
   if (attr && handle != 0) {
     // A read at the end of the file asks for nothing else, and a fenced handle must not get a false end.
     if (auto usable = co_await files_.check_usable(handle); !usable) co_return request.fail(usable.error());
@@ -158,7 +158,7 @@ awaitable<void> Operations::read_link(Request request, Ino ino) {
 
 awaitable<void> Operations::make(Request request, Ino dir, std::string name, NewObject object) {
   if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
-  auto caller = caller_of(request);
+  const auto caller = co_await caller_of(request);
   request.entry(co_await files_.make(dir, std::move(name), std::move(object), caller, request.number()));
 }
 
@@ -170,14 +170,15 @@ awaitable<void> Operations::link(Request request, Ino ino, Ino dir, std::string 
 
 awaitable<void> Operations::unlink(Request request, Ino dir, std::string name) {
   if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
-  request.finish(
-      co_await files_.unlink(dir, std::move(name), request.number(), caller_of(request), sticky_rule(request)));
+  const auto caller = co_await caller_of(request);
+  request.finish(co_await files_.unlink(dir, std::move(name), request.number(), caller, sticky_rule(request)));
 }
 
 awaitable<void> Operations::remove_directory(Request request, Ino dir, std::string name) {
   if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
-  request.finish(co_await files_.remove_directory(dir, std::move(name), request.number(), caller_of(request),
-                                                  sticky_rule(request)));
+  const auto caller = co_await caller_of(request);
+  request.finish(
+      co_await files_.remove_directory(dir, std::move(name), request.number(), caller, sticky_rule(request)));
 }
 
 awaitable<void> Operations::rename(Request request, Ino dir, std::string name, Ino to_dir, std::string to_name,
@@ -188,8 +189,9 @@ awaitable<void> Operations::rename(Request request, Ino dir, std::string name, I
   if (dir != to_dir && !co_await check_movable(request, dir, name)) co_return;
   if (dir != to_dir && how == Rename::exchange && !co_await check_movable(request, to_dir, to_name)) co_return;
   const auto whiteout = leaves == Leaves::whiteout ? std::optional(request.caller()) : std::nullopt;
+  const auto caller = co_await caller_of(request);
   request.finish(co_await files_.rename(dir, std::move(name), to_dir, std::move(to_name), how, whiteout,
-                                        request.number(), caller_of(request), sticky_rule(request)));
+                                        request.number(), caller, sticky_rule(request)));
 }
 
 /// Write-only handles bypass the page cache. That saves a copy, and a request for security.capability before each
@@ -259,7 +261,7 @@ awaitable<void> Operations::reply_created(Request request, Opened opened, fuse_f
 awaitable<void> Operations::create(Request request, Ino dir, std::string name, NewObject object, fuse_file_info info,
                                    bool maps_direct_files) {
   if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
-  const auto caller = caller_of(request);
+  const auto caller = co_await caller_of(request);
   for (;;) {
     auto made = co_await files_.create(dir, name, object, caller, request.number());
     if (made) invalidator_.note_new_file(made->attr.ino());
@@ -300,7 +302,8 @@ awaitable<Result<std::expected<Opened, int>>> Operations::open_existing(const Re
 awaitable<void> Operations::create_unnamed(Request request, Ino dir, NewObject object, fuse_file_info info,
                                            bool maps_direct_files) {
   if (!co_await check_access(request, dir, W_OK | X_OK)) co_return;
-  auto opened = co_await files_.create(dir, {}, std::move(object), caller_of(request), request.number());
+  const auto caller = co_await caller_of(request);
+  auto opened = co_await files_.create(dir, {}, std::move(object), caller, request.number());
   if (!opened) co_return request.fail(opened.error());
   co_await reply_created(std::move(request), *std::move(opened), info, maps_direct_files);
 }
@@ -540,7 +543,7 @@ awaitable<void> Operations::set_xattr(Request request, Ino ino, std::string name
   if (!co_await check_xattr_change(request, ino, name)) co_return;
   const bool access = name == kAccessAcl;
   auto gain = Gain::none;
-  if (access && !is_root(request)) {
+  if (access) {
     const auto before = co_await files_.get_attributes(ino);
     if (!before) co_return request.fail(before.error());
     if (may_let_more_execute(*before, value)) gain = Gain::unchecked;

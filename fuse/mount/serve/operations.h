@@ -199,7 +199,7 @@ class Operations {
             .may_have_dirty_pages = file && file->is_writable && invalidator_.may_have_pages(ino)};
   }
   /// Returns the caller with its process, by which the trash tells one `rm -r` from other removals.
-  Caller caller_of(const Request& request);
+  awaitable<Caller> caller_of(const Request& request);
   struct Process {
     std::uint32_t id = 0;  ///< This is 0 in another PID namespace.
     Gateway gateway = Gateway::none;

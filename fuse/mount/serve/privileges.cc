@@ -9,6 +9,7 @@
 #include "fuse/mount/caller/system_call.h"
 #include "fuse/mount/kernel/attributes.h"
 #include "fuse/mount/kernel/owners.h"
+#include "fuse/mount/kernel/private_device.h"
 #include "fuse/mount/serve/operations.h"
 
 namespace chordfs::mount {
@@ -41,12 +42,19 @@ bool Operations::is_root(const Request& request) {
   return owners().same() && recent_uid(request) == 0 && uid_of(request.process(), request.sent_uid()) == 0;
 }
 
-Caller Operations::caller_of(const Request& request) {
+awaitable<Caller> Operations::caller_of(const Request& request) {
   auto caller = request.caller();
   caller.uid = owners().users.outside(recent_uid(request));
-  const auto process = calling_process(request);
+  auto process = calling_process(request);
+  if (process.gateway == Gateway::by_arguments) {
+    co_await apart(files_.client().runtime(), [&] {
+      close_inherited_descriptors();
+      process.gateway = gateway_by_arguments(static_cast<pid_t>(process.id));
+    });
+    processes_.put(request.process(), process);
+  }
   caller.process = process.gateway == Gateway::none ? process.id : 0;
-  return caller;
+  co_return caller;
 }
 
 /// Reading /proc would slow each call down. The answer expires, because of execve(2) and the reuse of thread IDs.

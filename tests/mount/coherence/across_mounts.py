@@ -1,5 +1,6 @@
 """Programs on two mounts share a database, a queue and directories. Usage: across_mounts.py MOUNT MOUNT"""
 
+import concurrent.futures
 import contextlib
 import ctypes
 import errno
@@ -128,8 +129,10 @@ def an_nfs_server_finds_a_removed_directory_stale():
     own = pathlib.Path("/proc/self/comm")
     for command, wanted in (("ganesha.nfsd", errno.ESTALE), (own.read_text().strip(), errno.ENOENT)):
         own.write_text(command)
-        for call in (os.stat, os.unlink, os.mkdir):
-            assert error_of(lambda: call("name", dir_fd=directory)) == wanted, (command, call)
+        # The mount remembers a thread's program for a moment.
+        with concurrent.futures.ThreadPoolExecutor(1) as thread:
+            for call in (os.stat, os.unlink, os.mkdir):
+                assert thread.submit(error_of, lambda: call("name", dir_fd=directory)).result() == wanted, (command, call)
     os.close(directory)
 
 
