@@ -341,26 +341,55 @@ awaitable<Result<void>> Files::end_repeated_write(Handle handle, CallNumber call
   co_return done;
 }
 
-awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source,
-                                     const PageChanges* changes) {
-  if (const auto file = find(handle); file && (*file)->is_of_nfs_server && source != Source::mapping)
-    return write_durably(*file, offset, std::move(bytes), call);
-  return take_write(handle, offset, std::move(bytes), call, source, changes);
+bool Files::is_of_nfs_server(Handle handle) const {
+  const auto found = handles_.find(handle);
+  return found != handles_.end() && found->second->is_of_nfs_server;
 }
 
-awaitable<Result<void>> Files::write_durably(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes,
-                                             CallNumber call) {
+template <class T>
+awaitable<Result<T>> Files::durably(Handle handle, CallNumber call, awaitable<Result<T>> change) {
+  CO_TRY(const auto file, find(handle));
   const auto& failures = file->inode->failures;
   // It is not known when an earlier worker has begun the write.
   const bool is_repeated = core_.outcomes.has(call);
   const auto epoch = is_repeated ? file->epoch : core_.errors.epoch();
   const auto begun = is_repeated ? file->reported : failures.mark();
-  CO_TRY_VOID(co_await take_write(file->handle, offset, std::move(bytes), call, Source::synchronous_call, nullptr));
+  auto done = co_await std::move(change);
+  if (!done) co_return done;
   CO_TRY_VOID(co_await sync(file->inode->ino, file->handle, call));
   // Another client's call may have taken the report of a loss.
   if (const auto* error = failures.since(begun); error != nullptr && !file->is_harmless(*error, begun))
     co_return *error;
-  co_return failures.check_not_fenced(epoch);
+  CO_TRY_VOID(failures.check_not_fenced(epoch));
+  co_return done;
+}
+
+awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source,
+                                     const PageChanges* changes) {
+  if (!is_of_nfs_server(handle) || source == Source::mapping)
+    return take_write(handle, offset, std::move(bytes), call, source, changes);
+  return durably(handle, call, take_write(handle, offset, std::move(bytes), call, Source::synchronous_call, nullptr));
+}
+
+awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
+                                      CallNumber call, Source source) {
+  if (!is_of_nfs_server(handle)) return take_append(handle, expected, std::move(bytes), rest, call, source);
+  // The kernel may end the call after any part, so none waits for its rest.
+  return durably(handle, call, take_append(handle, expected, std::move(bytes), 0, call, Source::synchronous_call));
+}
+
+awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
+                                        CallNumber call) {
+  auto change = take_allocation(handle, offset, length, how, call);
+  if (!is_of_nfs_server(handle)) return change;
+  return durably(handle, call, std::move(change));
+}
+
+awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
+                                             std::uint64_t length, CallNumber call) {
+  auto change = take_copy(from, from_offset, to, to_offset, length, call);
+  if (!is_of_nfs_server(to)) return change;
+  return durably(to, call, std::move(change));
 }
 
 awaitable<Result<void>> Files::take_write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
@@ -420,8 +449,8 @@ awaitable<Result<void>> Files::write_back_over_quota(std::shared_ptr<OpenFile> f
   co_return Result<void>();
 }
 
-awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
-                                      CallNumber call, Source source) {
+awaitable<Result<void>> Files::take_append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
+                                           CallNumber call, Source source) {
   if (core_.outcomes.has(call)) co_return co_await end_repeated_write(handle, call, source);
   const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(auto file, co_await usable(handle));
@@ -487,8 +516,8 @@ awaitable<Result<void>> Files::sync(Ino ino, std::optional<Handle> handle, CallN
   co_return done;
 }
 
-awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
-                                        CallNumber call) {
+awaitable<Result<void>> Files::take_allocation(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
+                                               CallNumber call) {
   const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(auto file, co_await usable(handle));
   CO_TRY_VOID(co_await core_.ancestors.check_writable(file->inode->attr));
@@ -503,8 +532,8 @@ awaitable<Result<std::optional<std::uint64_t>>> Files::seek(Handle handle, std::
   co_return found;
 }
 
-awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
-                                             std::uint64_t length, CallNumber call) {
+awaitable<Result<std::uint64_t>> Files::take_copy(Handle from, std::uint64_t from_offset, Handle to,
+                                                  std::uint64_t to_offset, std::uint64_t length, CallNumber call) {
   const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(auto source, co_await usable(from));
   CO_TRY(auto target, co_await usable(to));

@@ -73,8 +73,16 @@ class Files {
   Result<std::shared_ptr<OpenFile>> find(Handle handle) const;
   awaitable<Result<void>> take_write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source,
                                      const PageChanges* changes);
-  awaitable<Result<void>> write_durably(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes bytes,
-                                        CallNumber call);
+  awaitable<Result<void>> take_append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
+                                      CallNumber call, Source source);
+  awaitable<Result<void>> take_allocation(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
+                                          CallNumber call);
+  awaitable<Result<std::uint64_t>> take_copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
+                                             std::uint64_t length, CallNumber call);
+  bool is_of_nfs_server(Handle handle) const;
+  /// Runs a change through an NFS server's handle, and makes it durable (core/inode/open_file.h).
+  template <class T>
+  awaitable<Result<T>> durably(Handle handle, CallNumber call, awaitable<Result<T>> change);
   /// The kernel writes many pages back in one request. This takes those changes that need no quota, and loses the rest.
   awaitable<Result<void>> write_back_over_quota(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes pages,
                                                 CallNumber call, const PageChanges* changes, Error refusal);

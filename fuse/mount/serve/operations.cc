@@ -225,8 +225,7 @@ static std::uint32_t permissions_for(int flags) {
 
 void Operations::describe(fuse_file_info& info, const Opened& opened, const Request& request, bool maps_direct_files) {
   const auto call = request.number();
-  const bool is_nfs = calling_process(request).gateway == Gateway::nfs;
-  if (is_nfs) files_.note_nfs_server(opened.handle);
+  if (calling_process(request).gateway == Gateway::nfs) files_.note_nfs_server(opened.handle);
   info.fh = opened.handle;
   info.keep_cache = opened.unchanged;
   const auto access = access_of(info.flags);
@@ -240,7 +239,7 @@ void Operations::describe(fuse_file_info& info, const Opened& opened, const Requ
     past_pages_[opened.handle] = memos_.put(head);
     files_.note_direct_io(opened.handle);
   }
-  if ((is_nfs || (info.flags & O_DSYNC)) && access == Access::read_write) {
+  if ((info.flags & O_DSYNC) && access == Access::read_write) {
     memo::Head head;
     head.set_call(call);
     head.set_synchronous(opened.handle);

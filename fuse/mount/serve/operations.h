@@ -247,8 +247,7 @@ class Operations {
   const Subtree subtree_;
   /// Opened so that the kernel writes past its pages, also if O_APPEND is cleared since.
   std::map<Handle, fs::Memo> past_pages_;
-  /// Opened with O_DSYNC, or by an NFS server. The kernel passes that flag with writes, but not with copies and
-  /// allocations.
+  /// Opened with O_DSYNC. The kernel passes that flag with writes, but not with copies and allocations.
   std::map<Handle, fs::Memo> synchronous_;
   SyncOption sync_option_;
   bool is_synchronous(Handle handle) { return synchronous_.contains(handle) || sync_option_.is_on(); }

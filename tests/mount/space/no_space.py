@@ -1,8 +1,10 @@
 """Fills the ring through the second of two mounts, and then writes through the first (no_space.sh)."""
+import concurrent.futures
 import errno
 import fcntl
 import mmap
 import os
+import pathlib
 import sys
 import time
 
@@ -25,6 +27,18 @@ def fill_ring():
     error_of(os.close, filler)
 
 
+def open_as_nfs_server(name, flags):
+    """The mount remembers a thread's program for a moment."""
+    command = pathlib.Path("/proc/self/comm")
+    own = command.read_text().strip()
+    command.write_text("ganesha.nfsd")
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        file = thread.submit(os.open, f"{here}/{name}", flags).result()
+    command.write_text(own)
+    return file
+
+
+exported = open_as_nfs_server("exported", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
 log = os.open(f"{here}/log", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_DSYNC)
 table = os.open(f"{here}/table", os.O_RDWR | os.O_CREAT)
 os.ftruncate(table, len(RECORD))
@@ -49,6 +63,8 @@ assert error_of(fcntl.flock, guard, fcntl.LOCK_UN) == errno.ENOSPC
 # Small records get the write delegation, under which the large one would stay dirty.
 for _ in range(3):
     os.write(log, b"s")
+    os.write(exported, b"s")
+assert error_of(os.write, exported, RECORD) == errno.ENOSPC
 assert error_of(os.write, log, RECORD) == errno.ENOSPC
 assert error_of(os.write, log, RECORD * 10) == errno.ENOSPC, "this call reaches the mount in parts"
 
