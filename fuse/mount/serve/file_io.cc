@@ -4,6 +4,7 @@
 
 #include <cerrno>
 #include <functional>
+#include <tuple>
 
 #include "fuse/mount/caller/system_call.h"
 #include "fuse/mount/kernel/private_device.h"
@@ -243,6 +244,13 @@ awaitable<void> Operations::write(Request request, Ino ino, fuse_file_info info,
   failed_writes_.note_written(info.fh, offset, size);
   has_succeeded = true;
   reply_written(request, size);
+}
+
+awaitable<void> Operations::prepare_truncation(const Request& request, Ino ino) {
+  if (!files_.is_writable(ino) || !sizes_.has_changed(ino) || !calling_process(request).is_io_worker) co_return;
+  const auto attr = co_await files_.get_attributes(ino);
+  if (attr && inodes_.size_max(ino) < attr->size()) co_await sizes_.raise(ino, false);
+  if (attr && sizes_.may_be_too_large(ino)) std::ignore = co_await sizes_.lower_for_read(ino, request.process());
 }
 
 awaitable<Result<void>> Operations::check_truncation(const Request& request, Ino ino, Handle handle,

@@ -508,6 +508,7 @@ awaitable<void> Operations::get_xattr(Request request, Ino ino, std::string name
   if (name.starts_with(kUserXattrs))
     if (!co_await check_access(request, ino, R_OK)) co_return;
   auto value = co_await files_.get_xattr(ino, name);
+  if (name == kCapability && (value || value.code() == Errc::no_attribute)) co_await prepare_truncation(request, ino);
   if (!value) co_return request.fail(value.error());
   if (is_acl(name)) value = owners().acl_here(*std::move(value));
   if (name == kCapability) {

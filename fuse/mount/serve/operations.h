@@ -203,6 +203,7 @@ class Operations {
   struct Process {
     std::uint32_t id = 0;  ///< This is 0 in another PID namespace.
     Gateway gateway = Gateway::none;
+    bool is_io_worker = false;  ///< The thread runs requests of io_uring.
     Time known_until = {};
   };
   Process calling_process(const Request& request);
@@ -213,6 +214,9 @@ class Operations {
   bool may_keep_old_acl(const wire::Attr& attr, Ino dir, const std::string& name);
   /// Fails if the kernel may be truncating a file after a failed write, and other mounts have changed its size.
   awaitable<Result<void>> check_truncation(const Request& request, Ino ino, Handle handle, std::uint64_t size);
+  /// The kernel asks for security.capability before it truncates a file or writes through its pages. For a thread of
+  /// io_uring this then corrects the kernel's size, by which check_truncation() tells who truncates.
+  awaitable<void> prepare_truncation(const Request& request, Ino ino);
   void fail_lookup(Request& request, const KernelInodes::KnownName& name, const Error& error);
   awaitable<void> write_back(Request request, Ino ino, Handle handle, std::uint64_t offset, Bytes pages);
 

@@ -65,7 +65,9 @@ Operations::Process Operations::calling_process(const Request& request) {
   const auto now = files_.client().runtime().now();
   if (const auto* known = processes_.find(thread); known == nullptr || now >= known->known_until) {
     const auto process = process_of(thread);
-    processes_.put(thread, {static_cast<std::uint32_t>(process), gateway_kind_of(process), now + kKnownFor});
+    const bool is_io_worker = process != thread && command_of(thread).starts_with("iou-wrk-");
+    processes_.put(thread,
+                   {static_cast<std::uint32_t>(process), gateway_kind_of(process), is_io_worker, now + kKnownFor});
   }
   return *processes_.find(thread);
 }

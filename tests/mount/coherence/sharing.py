@@ -2,6 +2,8 @@
 """sharing.py READ_ONLY MOUNT…: programs on these mounts work on the same files at once. READ_ONLY is bound to the second."""
 
 import contextlib
+import ctypes
+import errno
 import fcntl
 import itertools
 import mmap
@@ -397,6 +399,34 @@ def a_lookup_does_not_hide_the_end_from_an_open_file():
         os.close(other)
 
 
+def truncate_through_io_uring(file, size):
+    """Returns the result of IORING_OP_FTRUNCATE, which is -EINVAL where the kernel lacks it."""
+    setup, enter, get_events, ftruncate, entries_at = 425, 426, 1, 55, 0x10000000
+    syscall, parameters = ctypes.CDLL(None).syscall, (ctypes.c_uint32 * 30)()
+    ring = syscall(setup, 1, parameters)
+    if ring < 0:
+        return -errno.EINVAL
+    tail_at, results_at = parameters[11], parameters[25]
+    with mmap.mmap(ring, PAGE) as queues, mmap.mmap(ring, PAGE, offset=entries_at) as entries:
+        struct.pack_into("BxxxiQ", entries, 0, ftruncate, file, size)
+        struct.pack_into("I", queues, tail_at, 1)
+        assert syscall(enter, ring, 1, 1, get_events, None, None) == 1
+        result, = struct.unpack_from("8xi", queues, results_at)
+    os.close(ring)
+    return result
+
+
+def io_uring_truncates_to_the_size_that_another_host_has_changed():
+    for number, (access, size, changed) in enumerate(itertools.product((os.O_RDWR, os.O_WRONLY), (0, 600), (100, 9000))):
+        here, there = (f"{mount}/uring{number}" for mount in MOUNTS[:2])
+        file = os.open(here, access | os.O_CREAT)
+        os.write(file, b"x" * size)
+        os.truncate(there, changed)
+        result = truncate_through_io_uring(file, size)
+        assert result == -errno.EINVAL or (result, os.stat(there).st_size) == (0, size), (access, size, changed, result)
+        os.close(file)
+
+
 def a_mapped_write_does_not_undo_a_later_utimes():
     with open(f"{MOUNTS[0]}/dated", "w+b", buffering=0) as file:
         file.write(bytes(PAGE))
@@ -407,6 +437,7 @@ def a_mapped_write_does_not_undo_a_later_utimes():
 
 
 for test in (a_lookup_does_not_hide_the_end_from_an_open_file, a_mapped_write_does_not_undo_a_later_utimes,
+             io_uring_truncates_to_the_size_that_another_host_has_changed,
              a_follower_sees_each_line_once_and_in_order, write_only_handles_agree_with_cached_and_mapped_pages,
              a_busy_mapping_does_not_undo_write_only_handles, each_read_sees_the_calls_before_it,
              a_call_does_not_hide_the_end_from_the_next_read, a_reader_gets_no_zeros_after_a_truncation,
