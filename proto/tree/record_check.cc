@@ -389,7 +389,7 @@ class PageCheck {
     if (inode.attr().nlink() > 0) {
       if (inode.kept_since() != 0 || (orphan && orphan->empty()))
         flaw(Flaw::ORPHAN, "a directory links to it, yet it is queued for deletion or in the trash");
-    } else if (!orphan && !records_.get(age_key_of(records_, inode))) {
+    } else if (!orphan && !is_in_trash(records_, inode)) {
       flaw(Flaw::ORPHAN, "no directory links to it and it is not queued for deletion, so its space is never freed");
     }
   }

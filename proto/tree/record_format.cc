@@ -94,7 +94,8 @@ bool is_removals_key(std::string_view key) {
 bool is_age(std::string_view key, std::string_view value) {
   const auto of = key_in_trash_age(key);
   if (of.empty()) return false;
-  if (of.starts_with('I')) return of.size() == kLetter + kNumber && value.size() == kNumber;
+  if (of.starts_with('I'))
+    return of.size() == kLetter + kNumber && (value.size() == kNumber || value.size() == 2 * kNumber);
   return is_removals_key(of) && value.empty();
 }
 
@@ -182,7 +183,7 @@ bool is_record(std::string_view key, std::string_view value) {
     case 'z':
       return is_age(key, value);
     case 'u':
-      return rest <= 1 && value.size() == kAmountBytes;
+      return rest <= 1 && (value.size() == kAmountBytes || value.size() == kAmountBytes + kNumber);
     case 'J':
       return is_sum(rest, value);
     case 'j':

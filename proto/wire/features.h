@@ -78,6 +78,7 @@ inline constexpr Feature kUsageRecount{9};  ///< Arcs can tell each other their 
 inline constexpr Feature kLinkRepairs{9};   ///< A repair of a link passes inode flags, and applies only once.
 inline constexpr Feature kRevokedTokens{9};   ///< A revocation withdraws the tokens that the member has created.
 inline constexpr Feature kStorageClasses{9};  ///< Inodes and blocks have a class, and arcs a table for each.
+inline constexpr Feature kHeldTrash{9};       ///< The trash counts which of its bytes snapshots may have too.
 }  // namespace feature
 
 constexpr bool supports(std::uint32_t level, Feature feature) {

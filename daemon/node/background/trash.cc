@@ -21,6 +21,15 @@ constexpr Duration kKeptAtLeast = 1s;
 constexpr Duration kFreedWithin = 3s;
 constexpr Duration kLogGivingWayEvery = 1h;
 constexpr int kExpiriesAtOnce = 20;
+
+/// Only one of the lists in which a file stands counts its inode.
+bool has_inodes(const wire::TrashUsage& list) {
+  return list.inodes() > 0 || list.bytes() > 0;
+}
+
+std::uint64_t reclaimable_bytes(const wire::TrashUsage& usage) {
+  return usage.bytes() - usage.held_bytes();
+}
 }  // namespace
 
 Trash::Trash(Runtime& runtime, Arcs& arcs, const SettingsWatch& settings, RingClock& clock, Options options,
@@ -137,7 +146,8 @@ const wire::TrashUsage* Trash::usage_of(ArcNumber arc, ClassNumber list) const {
 std::uint64_t Trash::bytes(ClassNumber number) const {
   std::uint64_t sum = 0;
   for (const auto& [arc, all] : filled_)
-    for (const auto& part : all.classes()) sum += class_of(part) == number && arcs_.leads(arc) ? part.bytes() : 0;
+    for (const auto& part : all.classes())
+      sum += class_of(part) == number && arcs_.leads(arc) ? reclaimable_bytes(part) : 0;
   return sum;
 }
 
@@ -145,9 +155,10 @@ void Trash::add_status(wire::Status& status) const {
   ClassSet filled, gives_way;
   for (const auto& [arc, usage] : filled_) {
     if (!arcs_.leads(arc)) continue;
-    status.set_trash_bytes(status.trash_bytes() + usage.bytes());
+    status.set_trash_bytes(status.trash_bytes() + reclaimable_bytes(usage));
+    status.set_trash_held_bytes(status.trash_held_bytes() + usage.held_bytes());
     for (const auto& part : usage.classes())
-      if (part.inodes() > 0) filled.set(class_of(part));
+      if (has_inodes(part)) filled.set(class_of(part));
   }
   if (runtime_.now() < freed_at_ + kFreedWithin) filled.set();
   const auto& classes = settings_.known().classes();
@@ -166,6 +177,8 @@ awaitable<bool> Trash::look(ArcNumber arc) {
   const auto usage = co_await ask(arcs_, arc, std::move(query));
   looking_.reset();
   if (!usage && arcs_.leads(arc)) look_at(arc);
+  if (usage && usage->trash().held_bytes() > (filled_.contains(arc) ? filled_.at(arc).held_bytes() : 0))
+    held_at_ = runtime_.now();
   if (usage && usage->trash().has_oldest())
     filled_[arc] = usage->trash();
   else if (usage)
@@ -192,7 +205,7 @@ awaitable<void> Trash::expire(ArcNumber arc, ClassNumber list) {
     operation.mutable_expire()->set_before(before);
     operation.mutable_expire()->set_storage_class(list);
     std::ignore = co_await propose_(arc, std::move(operation));
-    if (had.inodes() > 0) expect_room();
+    if (has_inodes(had)) expect_room();
     if (!co_await look(arc)) co_return;
     if (const auto* left = usage_of(arc, list); left != nullptr && left->oldest() == had.oldest()) co_return;
   }

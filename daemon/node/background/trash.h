@@ -56,8 +56,10 @@ class Trash final : public LeaderJob {
   void heard(const wire::Request& request);
   /// When this node last heard of one.
   Time short_at() const;
+  /// When the trash last took in bytes that snapshots may hold.
+  Time held_at() const { return held_at_; }
   void add_status(wire::Status& status) const;
-  /// Of the arcs that this node leads.
+  /// Returns what a purge would free in the arcs that this node leads.
   std::uint64_t bytes(ClassNumber number) const;
 
  private:
@@ -91,7 +93,7 @@ class Trash final : public LeaderJob {
   std::array<ClassState, kClassesMax> classes_;
   static constexpr std::size_t kRefusedMax = 1024;
   Lru<std::string, bool> refused_{kRefusedMax};  ///< These blocks have found no space.
-  Time freed_at_ = Time::min(), logged_at_ = Time::min();
+  Time freed_at_ = Time::min(), logged_at_ = Time::min(), held_at_ = Time::min();
   TaskGroup tasks_;
 };
 

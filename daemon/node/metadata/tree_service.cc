@@ -140,7 +140,7 @@ awaitable<Result<wire::Answer>> TreeService::propose(ArcNumber arc, wire::Operat
   const auto closed = operation.close_session().session();
   // These change how much is in the trash, which `df` shows.
   const bool moves_orphans = operation.has_purge() || operation.has_finish() || operation.has_decide() ||
-                             std::ranges::any_of(operation.execute().steps(), revives);
+                             operation.has_trim() || std::ranges::any_of(operation.execute().steps(), revives);
   std::vector<wire::EndWriting> ends;
   std::vector<std::uint64_t> limited, asked_for_room;
   for (const auto& step : operation.execute().steps()) {

@@ -17,7 +17,7 @@ namespace chordfs {
 
 namespace {
 constexpr Duration kTrimLookEvery = 1s;
-/// Between two walks while disks are nearly full.
+/// Between two walks while disks are nearly full, or the trash has files that only seem to be in a snapshot.
 constexpr Duration kTrimWhenShortEvery = 10s;
 /// `chordfs recover` can lose snapshots without a word in the journal, so all pins are checked after so many sweeps.
 constexpr int kSweepsPerCheck = 144;
@@ -190,8 +190,8 @@ void Trimmer::began_to_lead(ArcNumber arc) {
 }
 
 bool Trimmer::is_sweep_due() const {
-  return soon_ ||
-         runtime_.now() >= last_ + (trash_.short_at() > last_ ? std::min(every_, kTrimWhenShortEvery) : every_);
+  const bool is_urgent = trash_.short_at() > last_ || trash_.held_at() >= last_began_;
+  return soon_ || runtime_.now() >= last_ + (is_urgent ? std::min(every_, kTrimWhenShortEvery) : every_);
 }
 
 bool Trimmer::is_due() const {
@@ -214,6 +214,7 @@ awaitable<void> Trimmer::rounds() {
       continue;
     }
     const bool is_sweep = is_sweep_due();
+    if (is_sweep) last_began_ = runtime_.now();
     soon_ = false;
     decided_ = settings_.known().decided_cut();
     taken_ = count_taken(settings_.snapshots());

@@ -3,9 +3,10 @@
 // arc keeps the old value of everything that changes after a cut, because it does not know what lies below the
 // snapshots' directories. The trimmer finds that out later, by the parents that directories had at the cut.
 //
-// It examines new old values after each snapshot, every few minutes, and sooner when disks are nearly full. When a
-// snapshot is removed, it examines those that this one has pinned. An arc without the index is read whole each time.
-// Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction. Errors: what failed is done again.
+// It examines new old values after each snapshot, every few minutes, and sooner when disks are nearly full or `df`
+// may miss space in the trash. When a snapshot is removed, it examines those that this one has pinned. An arc without
+// the index is read whole each time. Owner: TreeService. Thread: the Runtime's. start(), and stop() before destruction.
+// Errors: what failed is done again.
 
 #include <map>
 #include <set>
@@ -47,7 +48,7 @@ class Trimmer final : public LeaderJob {
   std::set<ArcNumber> checked_;  ///< No snapshot that was removed up to `removals_` has pins in these arcs.
   Time checked_since_{};
   bool soon_ = false;
-  Time last_{};
+  Time last_{}, last_began_{};  ///< Of the last sweep.
   /// By arc without the index: the number of the settings and of its old values after the last walk. With the same
   /// there is nothing to do.
   std::map<ArcNumber, std::pair<std::uint64_t, std::uint64_t>> trimmed_;

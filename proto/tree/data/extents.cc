@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
@@ -9,7 +10,9 @@
 #include "proto/state/defects.h"
 #include "proto/tree/data/dead_blocks.h"
 #include "proto/tree/records/keys.h"
+#include "proto/wire/block_id.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/storage_class.h"
 
 namespace chordfs::tree {
 
@@ -116,6 +119,17 @@ wire::Extent clipped(wire::Extent extent, std::uint64_t from, std::uint64_t to) 
   extent.set_offset(begin);
   extent.set_length(end - begin);
   return extent;
+}
+
+ClassBytes bytes_by_class(const wire::Inode& inode) {
+  ClassBytes bytes{};
+  const auto& attr = inode.attr();
+  auto rest = attr.allocated();
+  for (ClassNumber number = 1; number < kClassesMax && std::cmp_less_equal(number, inode.class_bytes_size()); ++number)
+    rest -= bytes.at(number) = std::min(rest, inode.class_bytes(static_cast<int>(number) - 1));
+  // Blocks of the default class have no count, because they may be older than the classes.
+  bytes.at(rest > std::max(attr.loose(), kInlineBytesMax) ? kDefaultClass : class_of(attr)) += rest;
+  return bytes;
 }
 
 ExtentMap::ExtentMap(State& state, wire::Inode& inode, std::uint64_t size) : state_(state), inode_(inode) {
@@ -252,6 +266,7 @@ void ExtentMap::store(const wire::Extent& extent) {
   state_.allocate(inode_, extent.offset(), static_cast<std::int64_t>(extent.length()));
   if (!extent.block().empty()) {
     ++counts_[extent.block()];
+    count_class(class_of_block(extent.block()), static_cast<std::int64_t>(extent.length()));
     return;
   }
   state_.records().put(loose_key(inode_.attr().ino(), end), extent.data());
@@ -263,10 +278,20 @@ void ExtentMap::remove(const wire::Extent& extent) {
   state_.allocate(inode_, extent.offset(), -static_cast<std::int64_t>(extent.length()));
   if (!extent.block().empty()) {
     --counts_[extent.block()];
+    count_class(class_of_block(extent.block()), -static_cast<std::int64_t>(extent.length()));
     return;
   }
   state_.records().erase(loose_key(inode_.attr().ino(), end_of(extent)));
   count_loose(-loose_cost(extent));
+}
+
+void ExtentMap::count_class(ClassNumber number, std::int64_t more) {
+  if (number == kDefaultClass || !supports(state_.level(), feature::kStorageClasses)) return;
+  auto& counts = *inode_.mutable_class_bytes();
+  const auto index = static_cast<int>(number) - 1;
+  counts.Resize(std::max(counts.size(), index + 1), 0);
+  counts[index] =
+      static_cast<std::uint64_t>(std::max<std::int64_t>(static_cast<std::int64_t>(counts[index]) + more, 0));
 }
 
 void ExtentMap::count_loose(std::int64_t more) {

@@ -7,6 +7,7 @@
 // Owner: one step of an operation. Thread: the caller's. Limits: the cost of put() is that of the extents it meets;
 // cut() removes kExtentsPerPortion, and leaves the rest to clean().
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -15,6 +16,7 @@
 
 #include "proto/tree/data/cuts.h"
 #include "proto/tree/records/state.h"
+#include "proto/wire/table_id.h"
 
 namespace chordfs::tree {
 
@@ -34,6 +36,10 @@ void scan_loose(const Records& records, std::uint64_t ino, std::uint64_t from, s
 
 /// The part of an extent within [from, to), which it overlaps.
 wire::Extent clipped(wire::Extent extent, std::uint64_t from, std::uint64_t to);
+
+/// Returns the file's allocated bytes by storage class. Those in its records count for the file's own class.
+using ClassBytes = std::array<std::uint64_t, kClassesMax>;
+ClassBytes bytes_by_class(const wire::Inode& inode);
 
 class ExtentMap {
  public:
@@ -67,6 +73,7 @@ class ExtentMap {
   void store(const wire::Extent& extent);
   void remove(const wire::Extent& extent);
   void count_loose(std::int64_t more);
+  void count_class(ClassNumber number, std::int64_t more);
 
   State& state_;
   wire::Inode& inode_;

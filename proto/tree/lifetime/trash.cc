@@ -8,7 +8,9 @@
 #include "proto/base/check.h"
 #include "proto/state/defects.h"
 #include "proto/tree/data/cuts.h"
+#include "proto/tree/data/extents.h"
 #include "proto/tree/lifetime/housekeeping.h"
+#include "proto/tree/records/history.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/locks.h"
 #include "proto/wire/features.h"
@@ -19,6 +21,9 @@
 namespace chordfs::tree {
 
 namespace {
+/// A file with so many old versions counts as held entirely.
+constexpr int kVersionsComparedMax = 64;
+
 wire::Removals parse_removals(std::string_view value) {
   wire::Removals removals;
   CHECK(removals.ParseFromArray(value.data(), static_cast<int>(value.size())));
@@ -52,26 +57,99 @@ std::string age_key_in(ClassNumber list, const wire::Inode& inode) {
   return trash_age_key(inode.kept_since(), inode_key(inode.attr().ino()), list);
 }
 
-/// A directory has no blocks, and must stay for as long as anything that was in it.
-ClassNumber list_of(const Records& records, const wire::Inode& inode) {
-  if (inode.attr().type() != wire::FILE_REGULAR) return kDefaultClass;
-  if (class_of(inode.attr()) != kDefaultClass) return class_of(inode.attr());
-  // The file may have been removed before the first class was created. No table is ever erased.
-  return records.get(placement_key(1)) && !records.get(age_key_in(kDefaultClass, inode)) ? kDefaultFilesList
-                                                                                         : kDefaultClass;
+/// What the inodes of one list have in its class.
+struct ListUsage {
+  wire::Amount amount;
+  std::uint64_t held = 0;  ///< Snapshots may have so many of the bytes. Records omit a zero.
+};
+
+std::uint64_t held_in(std::string_view value, std::size_t offset) {
+  return value.size() > offset ? read_u64(value.substr(offset)) : 0;
 }
 
-wire::Amount load_trash_usage(const Records& records, ClassNumber storage_class) {
-  const auto value = records.get(trash_usage_key(storage_class));
-  return value ? read_amount(*value) : wire::Amount();
+ListUsage load_trash_usage(const Records& records, ClassNumber list) {
+  const auto value = records.get(trash_usage_key(list));
+  return value ? ListUsage{read_amount(*value), held_in(*value, kAmountBytes)} : ListUsage();
 }
 
-void add_trash_usage(State& state, ClassNumber storage_class, const wire::Amount& change) {
-  const auto usage = load_trash_usage(state.records(), storage_class) + change;
-  if (is_zero(usage)) return state.records().erase(trash_usage_key(storage_class));
+void put_trash_usage(State& state, ClassNumber list, const ListUsage& usage) {
+  if (is_zero(usage.amount)) return state.records().erase(trash_usage_key(list));
   std::string value;
-  append_amount(value, usage);
-  state.records().put(trash_usage_key(storage_class), std::move(value));
+  append_amount(value, usage.amount);
+  if (usage.held > 0) append_u64(value, usage.held);
+  state.records().put(trash_usage_key(list), std::move(value));
+}
+
+/// Returns the lists in which the inode may stand, in rising order. The first one in which it does counts it.
+std::vector<ClassNumber> possible_lists(const wire::Inode& inode) {
+  std::vector lists{kDefaultClass};
+  if (inode.attr().type() != wire::FILE_REGULAR) return lists;
+  for (ClassNumber number = 1; number < kClassesMax; ++number)
+    if (number == class_of(inode.attr()) || std::cmp_less_equal(number, inode.class_bytes_size()))
+      lists.push_back(number);
+  lists.push_back(kDefaultFilesList);
+  return lists;
+}
+
+/// A version that had a name stays only while a snapshot needs it, or until the leader has found that none does. It is
+/// taken to share all its bytes with the file of today.
+ClassBytes held_by_snapshots(State& state, const wire::Inode& inode, const ClassBytes& bytes) {
+  ClassBytes held{};
+  if (!supports(state.level(), feature::kHeldTrash) || held == bytes || inode.born_after() >= state.last_cut())
+    return held;
+  const auto key = inode_key(inode.attr().ino());
+  int versions = 0;
+  const auto add = [&](std::string_view, std::string_view stored) {
+    const auto value = old_value_of(stored);
+    if (wire::Inode old;
+        value && old.ParseFromArray(value->data(), static_cast<int>(value->size())) && old.attr().nlink() > 0) {
+      const auto then = bytes_by_class(old);
+      for (ClassNumber number = 0; number < kClassesMax; ++number)
+        held.at(number) = std::clamp(then.at(number), held.at(number), bytes.at(number));
+    }
+    if (++versions == kVersionsComparedMax) held = bytes;
+    return held != bytes;
+  };
+  state.records().scan(old_value_key(key, inode.born_after() + 1), old_value_key(key, state.last_cut()) + '\0', add);
+  return held;
+}
+
+void add_to_lists(State& state, const wire::Inode& inode) {
+  const auto bytes = bytes_by_class(inode), held = held_by_snapshots(state, inode, bytes);
+  const bool is_file = inode.attr().type() == wire::FILE_REGULAR;
+  // A directory has no blocks, and must stay for as long as anything that was in it.
+  const auto default_list = is_file && state.records().get(placement_key(1)) ? kDefaultFilesList : kDefaultClass;
+  const auto own_class = is_file ? class_of(inode.attr()) : kDefaultClass;
+  std::uint64_t inodes = 1;
+  for (const auto list : possible_lists(inode)) {
+    const auto number = list == kDefaultFilesList ? kDefaultClass : list;
+    const bool has_share = inode.attr().allocated() > 0 ? bytes.at(number) > 0 : number == own_class;
+    if (!has_share || (number == kDefaultClass && list != default_list)) continue;
+    std::string value;
+    append_u64(value, bytes.at(number));
+    if (held.at(number) > 0) append_u64(value, held.at(number));
+    state.records().put(age_key_in(list, inode), std::move(value));
+    const auto usage = load_trash_usage(state.records(), list);
+    put_trash_usage(
+        state, list,
+        {usage.amount + wire::amount_of(bytes.at(number), std::exchange(inodes, 0)), usage.held + held.at(number)});
+  }
+}
+
+/// Returns false if it stood in none.
+bool remove_from_lists(State& state, const wire::Inode& inode) {
+  std::uint64_t inodes = 1;
+  for (const auto list : possible_lists(inode)) {
+    const auto key = age_key_in(list, inode);
+    const auto value = state.records().get(key);
+    if (!value) continue;
+    state.records().erase(key);
+    const auto usage = load_trash_usage(state.records(), list);
+    put_trash_usage(state, list,
+                    {usage.amount - wire::amount_of(read_u64(*value), std::exchange(inodes, 0)),
+                     usage.held - held_in(*value, sizeof(std::uint64_t))});
+  }
+  return inodes == 0;
 }
 
 std::int64_t time_in_trash_age(std::string_view age_key) {
@@ -125,8 +203,9 @@ void forget_removal(State& state, const wire::ForgetRemoval& step) {
 
 // ---- Inodes ----
 
-std::string age_key_of(const Records& records, const wire::Inode& inode) {
-  return age_key_in(list_of(records, inode), inode);
+bool is_in_trash(const Records& records, const wire::Inode& inode) {
+  return std::ranges::any_of(possible_lists(inode),
+                             [&](ClassNumber list) { return records.get(age_key_in(list, inode)).has_value(); });
 }
 
 void keep_inode(State& state, wire::Inode& inode, std::uint64_t dir) {
@@ -137,21 +216,17 @@ void keep_inode(State& state, wire::Inode& inode, std::uint64_t dir) {
 
 void move_to_trash(State& state, const wire::Inode& inode) {
   state.erase_orphan(inode.attr().ino());
-  const auto list = list_of(state.records(), inode);
-  const auto key = age_key_in(list, inode);
-  if (state.records().get(key)) return;
-  put_number(state.records(), key, inode.attr().allocated());
-  add_trash_usage(state, list, wire::amount_of(inode.attr().allocated(), 1));
+  if (!is_in_trash(state.records(), inode)) add_to_lists(state, inode);
+}
+
+void recount_in_trash(State& state, std::uint64_t ino) {
+  const auto* inode = supports(state.level(), feature::kHeldTrash) ? state.bare_inode(ino) : nullptr;
+  if (inode && inode->kept_since() != 0 && remove_from_lists(state, *inode)) add_to_lists(state, *inode);
 }
 
 void stop_keeping(State& state, wire::Inode& inode) {
   if (inode.kept_since() == 0) return;
-  const auto list = list_of(state.records(), inode);
-  const auto key = age_key_in(list, inode);
-  if (const auto bytes = state.records().get(key)) {
-    state.records().erase(key);
-    add_trash_usage(state, list, wire::Amount() - wire::amount_of(read_u64(*bytes), 1));
-  }
+  remove_from_lists(state, inode);
   inode.clear_kept_since();
   state.touched(inode);
   state.add_orphan(inode.attr().ino());
@@ -177,7 +252,7 @@ wire::Answer expire(State& state, const wire::Expire& operation) {
     // A transaction that is about to revive the inode must find it.
     if (extents_left == 0 || inode_lock(state.records(), number_in(key))) continue;
     auto* inode = state.inode(number_in(key));
-    if (inode && age == age_key_of(state.records(), *inode)) {
+    if (inode && age == age_key_in(list, *inode)) {
       stop_keeping(state, *inode);
       purge_some(state, *inode, extents_left);
     }
@@ -203,11 +278,13 @@ wire::TrashUsage trash_usage(const Records& records) {
           next = number + 1;
         }
       const auto kept = load_trash_usage(records, part.storage_class());
-      part.set_inodes(files_of(kept));
-      part.set_bytes(bytes_of(kept));
+      part.set_inodes(files_of(kept.amount));
+      part.set_bytes(bytes_of(kept.amount));
+      part.set_held_bytes(kept.held);
       part.set_oldest(oldest);
       usage.set_inodes(usage.inodes() + part.inodes());
       usage.set_bytes(usage.bytes() + part.bytes());
+      usage.set_held_bytes(usage.held_bytes() + part.held_bytes());
       usage.set_oldest(usage.has_oldest() ? std::min(usage.oldest(), oldest) : oldest);
       return false;
     });

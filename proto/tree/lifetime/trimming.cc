@@ -5,12 +5,14 @@
 #include <limits>
 #include <map>
 #include <numeric>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
 #include "proto/tree/data/dead_blocks.h"
+#include "proto/tree/lifetime/trash.h"
 #include "proto/tree/names/inode_names.h"
 #include "proto/tree/records/history.h"
 #include "proto/tree/records/keys.h"
@@ -224,14 +226,18 @@ wire::QueryAnswer list_parents(const Records& records, std::uint64_t dir) {
 wire::Answer trim(const OwnArc& own_arc, MutableRecords& records, const wire::Trim& operation) {
   State state(own_arc, records, 0);
   std::uint64_t trimmed = 0;
+  std::set<std::uint64_t> inos;
   for (const auto& key : operation.keys()) {
     const auto stored = key.starts_with('h') ? state.records().get(key) : std::nullopt;
     if (!stored) continue;
     state.records().erase(key);
     ++trimmed;
-    const auto block = block_in_old_value(old_value_in(key).key, *stored);
+    const auto record = old_value_in(key).key;
+    if (record.starts_with('I') && old_value_of(*stored)) inos.insert(number_in(record));
+    const auto block = block_in_old_value(record, *stored);
     if (!block.empty() && !planted(Defect::trim_forgets_blocks)) release_block(state, block);
   }
+  for (const auto ino : inos) recount_in_trash(state, ino);
   // The commit may keep the arc's usage anew, under a pin that this entry must not erase.
   if (supports(state.level(), feature::kVersionIndex)) change_pins(records, operation);
   std::move(state).commit(records);

@@ -72,7 +72,10 @@ Outcome StepRunner::create_inode(const wire::CreateInode& step) {
   if (attr->nlink() == 0) state_.add_orphan(ino);
   if (supports(state_.level(), feature::kAccounting)) clear_books(inode);
   if (supports(state_.level(), feature::kMirrors)) attr->clear_read_only();
-  if (supports(state_.level(), feature::kStorageClasses)) attr->clear_is_class_root();
+  if (supports(state_.level(), feature::kStorageClasses)) {
+    attr->clear_is_class_root();
+    inode.clear_class_bytes();
+  }
   if (state_.keeps_books()) inode.set_born_after(state_.last_cut());
   if (supports(state_.level(), feature::kRemovalOrigin)) attr->set_born(state_.next_moment());
   if (supports(state_.level(), feature::kUnnamedFiles)) inode.set_linkable(given.linkable() && attr->nlink() == 0);

@@ -1,5 +1,8 @@
 #include "proto/tree/lifetime/trash.h"
 
+#include <map>
+
+#include "proto/wire/block_id.h"
 #include "tests/proto/tree/named_world.h"
 
 namespace chordfs::tree_test {
@@ -18,8 +21,9 @@ class TrashRecords : public NamedWorld {
     operation.mutable_purge()->set_keep_after(keep_after);
     EXPECT_EQ(error_of(world_.apply(world_.arc_of(ino), operation)), Errc::ok);
   }
-  void expire(std::int64_t before) {
+  void expire(std::int64_t before, ClassNumber list = kDefaultClass) {
     wire::Operation operation;
+    operation.mutable_expire()->set_storage_class(list);
     operation.mutable_expire()->set_before(before);
     for (std::uint32_t arc = 0; arc < world_.arc_count(); ++arc) world_.apply(arc, operation);
   }
@@ -59,6 +63,40 @@ TEST_F(TrashRecords, TheOldestExpireFirstAndLeaveNothing) {
   EXPECT_FALSE(exists(late));
   EXPECT_TRUE(removals().empty());
   for (std::uint32_t arc = 0; arc < world_.arc_count(); ++arc) EXPECT_FALSE(usage(arc).trash().has_oldest());
+}
+
+TEST_F(TrashRecords, AFileCountsAndGivesWayInEachClassThatHasItsBlocks) {
+  constexpr ClassNumber kOwn = 3;
+  using Lists = std::map<ClassNumber, std::uint64_t>;
+  const auto lists = [this] {
+    Lists megabytes;
+    const auto answer = usage(1);
+    for (const auto& part : answer.trash().classes()) megabytes[part.storage_class()] = part.bytes() / kMegabyte;
+    return megabytes;
+  };
+  for (const ClassNumber purged : {0U, 1U, 2U}) {
+    const auto name = std::to_string(purged);
+    const auto file = make(1, kRootIno, name);
+    std::uint64_t number = 0;
+    for (const auto& [index, storage_class] : {std::pair(0U, 0U), {1, 1}, {2, 1}, {3, 1}, {3, 2}}) {
+      auto step = write_extents(file, {extent(index * kMegabyte, kMegabyte, ++number)});
+      auto& block = *step.mutable_commit()->mutable_extents(0)->mutable_block();
+      block = block_id(file, session_of_block(block), number, storage_class);
+      ASSERT_EQ(error_of(world_.execute(1, {step})), Errc::ok);
+    }
+    wire::Step step;
+    step.mutable_set_class()->set_ino(file);
+    step.mutable_set_class()->set_storage_class(kOwn);
+    ASSERT_EQ(error_of(world_.execute(1, {step})), Errc::ok);
+    remove_name(kRootIno, name);
+    purge(file, 0);
+    expire(world_.now + 1000, kOwn);
+    EXPECT_EQ(lists(), (Lists{{0, 1}, {1, 2}, {2, 1}}));
+    EXPECT_EQ(usage(1).trash().inodes(), 1U);
+    expire(world_.now + 1000, purged);
+    EXPECT_FALSE(exists(file));
+    EXPECT_EQ(lists(), Lists());
+  }
 }
 
 TEST_F(TrashRecords, WhatIsTooOldIsPurgedAtOnce) {

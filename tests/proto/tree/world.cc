@@ -9,6 +9,7 @@
 #include "proto/base/check.h"
 #include "proto/tree/data/cuts.h"
 #include "proto/tree/data/extents.h"
+#include "proto/tree/lifetime/trash.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/state.h"
 #include "proto/wire/block_id.h"
@@ -423,7 +424,7 @@ class Check {
 
   void check_links(const wire::Inode& inode) {
     const auto& attr = inode.attr();
-    const bool in_trash = records_.get(tree::trash_age_key(inode.kept_since(), tree::inode_key(ino_))).has_value();
+    const bool in_trash = tree::is_in_trash(records_, inode);
     bool is_orphan = records_.get(tree::orphan_key(ino_)).has_value();
     const bool is_cut = !tree::Cuts::of(records_, ino_).empty();
     expect(in_trash ? attr.nlink() == 0 : (attr.nlink() == 0 || is_cut) == is_orphan,

@@ -156,6 +156,16 @@ TEST_F(TrashExpiry, TheReportedSizeFollowsARestoreAcrossArcs) {
   EXPECT_EQ(reported_bytes(), 0U);
 }
 
+TEST_F(TrashExpiry, TheReportedSizeLeavesOutWhatSnapshotsHold) {
+  sh("mkdir a; write a/held 400000; write a/grown 200000; write outside 100000; snapshot a s");
+  sh("write a/later 30000; patch a/grown 200000; rm a/held; rm a/grown; rm a/later; rm outside; sweep");
+  EXPECT_EQ(reported_bytes(), 130'010U);
+  sh("restore a/held; rm a/held; sweep");
+  EXPECT_EQ(reported_bytes(), 130'010U);
+  sh("expire s; sweep");
+  EXPECT_EQ(reported_bytes(), 730'010U);
+}
+
 TEST(NearlyFullDisk, HasLessThanATenthAndLessThan16GiBFree) {
   const auto is_nearly_full = [](std::uint64_t used_gib, std::uint64_t free_gib) {
     return DiskSpace{.total = std::uint64_t{1} << 50, .free = free_gib << 30, .used = used_gib << 30}.is_nearly_full();

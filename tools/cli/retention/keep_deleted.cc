@@ -16,7 +16,7 @@ awaitable<Result<int>> keep_deleted(RingClient& client, std::optional<std::chron
          }));
   CO_TRY(const auto nodes, co_await client.walk(false));
   std::uint64_t bytes = 0;
-  for (const auto& node : nodes) bytes += node.trash_bytes();
+  for (const auto& node : nodes) bytes += node.trash_bytes() + node.trash_held_bytes();
   const auto span =
       settings.has_keep_deleted_seconds() ? std::chrono::seconds(settings.keep_deleted_seconds()) : kKeepDeleted;
   if (as_json)
