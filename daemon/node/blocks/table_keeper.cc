@@ -5,6 +5,7 @@
 #include "daemon/node/cluster/roster_keeper.h"
 #include "daemon/node/planner/planner.h"
 #include "daemon/node/shared/propose.h"
+#include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 #include "proto/client/whole_ring.h"
@@ -16,10 +17,17 @@ namespace {
 constexpr Duration kKeepTablesEvery = 200ms, kTableRetry = 500ms;
 /// Announcements are repeated for nodes that have missed one. A larger ring repeats them less often.
 constexpr Duration kAnnounceEvery = 1s, kAnnouncePausePerNode = 30ms;
-constexpr std::size_t kTablesKeptAtOnce = 64;
+constexpr std::size_t kTablesKeptAtOnce = 64, kPingsAtOnce = 16;
+constexpr Duration kFewerReplicasRetry = 2s, kListedNodeTimeout = 3s;
 /// Every node fetches each version of a table, and reports on it. So beyond this size a ring batches the changes.
 TUNABLE(int, kNodesWithoutBatching, 12, 2);
 constexpr Duration kBatchingPerNode = 25ms, kReleaseDelayPerNode = 1s, kReleaseDelayMax = 30s;
+
+std::size_t most_holders(const PlacementTable& table) {
+  std::size_t most = 0;
+  for (const auto& row : table.rows) most = std::max(most, row.holders().size());
+  return most;
+}
 
 bool awaits_reports(const PlacementTable& table, const std::map<std::string, wire::PlacementReport>& reports) {
   const auto is_awaited = [&](NodeIndex node) {
@@ -75,7 +83,7 @@ void TableKeeper::add_status(wire::BlockStatus& status, ArcRange range) const {
     const auto& table = tables_.known(id);
     if (!table || !arcs_.leads(arc) || led.term != arcs_.find(arc)->raft->term()) continue;
     *status.add_tables() = table->to_wire();
-    status.mutable_tables()->rbegin()->set_roster(led.roster);
+    status.mutable_tables()->rbegin()->set_roster(led.keeps_replicas ? 0 : led.roster);
   }
 }
 
@@ -151,6 +159,29 @@ awaitable<Result<PlacementTable>> TableKeeper::first_table_of(ArcPtr arc, TableI
                             : empty_table(id, voters, roster_for(roster_.known(), id.storage_class()), tables_.arcs());
 }
 
+awaitable<bool> TableKeeper::is_within_reach(TablePtr table) {
+  std::vector<bool> is_silent;
+  for (NodeIndex node = 0; node < table->nodes.size(); ++node)
+    is_silent.push_back(table->is_out(node) || peers_.is_suspect(*table, node));
+  const auto may_hide_blocks = [&](const BucketRow& row) {
+    return std::cmp_greater_equal(std::ranges::count_if(row.listed(), [&](NodeIndex node) { return is_silent[node]; }),
+                                  row.min_copies());
+  };
+  if (std::ranges::any_of(table->rows, may_hide_blocks)) co_return false;
+  // This node may not have called the others lately.
+  const auto ping = [&](std::size_t node) -> awaitable<Result<void>> {
+    if (is_silent[node]) co_return Result<void>();
+    Request request;
+    request.header.mutable_ping();
+    const auto reply =
+        co_await peers_.call(*table, static_cast<NodeIndex>(node), std::move(request), kListedNodeTimeout);
+    is_silent[node] = !reply;
+    co_return Result<void>();
+  };
+  const auto pinged = co_await at_once(runtime_, is_silent.size(), kPingsAtOnce, ping);
+  co_return pinged.has_value() && std::ranges::none_of(table->rows, may_hide_blocks);
+}
+
 awaitable<Result<void>> TableKeeper::update(ArcPtr arc, TableId id, Led& led) {
   if (!arc->serves()) co_return arcs_.not_owner(arc->number);
   const auto term = arc->raft->term();
@@ -166,8 +197,19 @@ awaitable<Result<void>> TableKeeper::update(ArcPtr arc, TableId id, Led& led) {
 
   const auto& roster = roster_.known();
   const auto roster_number = roster.number();
+  bool keeps_replicas = false;
   if (roster_number != 0 && roster_number >= next.roster) {
-    next = plan(next, roster_for(roster, id.storage_class()), tables_.arcs());
+    auto wanted = roster_for(roster, id.storage_class());
+    const auto planned = std::make_shared<const PlacementTable>(plan(next, wanted, tables_.arcs()));
+    // With a smaller quorum, nothing would show any more that the nodes which answer have all blocks. So fewer replicas
+    // wait until a silent node has returned, or is out and needs no listing.
+    if (const auto replicas = most_holders(next); wanted.replicas() < replicas) {
+      const bool may_lower = co_await is_within_reach(planned);
+      keeps_replicas = !may_lower;
+      wanted.set_replicas(static_cast<std::uint32_t>(replicas));
+    }
+    if (keeps_replicas) led.reports_due = std::min(led.reports_due, runtime_.now() + kFewerReplicasRetry);
+    next = keeps_replicas ? plan(next, wanted, tables_.arcs()) : *planned;
     for (const auto& node : next.nodes)
       if (node.state() != wire::Roster::FORGOTTEN && find_in_roster(roster, node.peer().node()) == nullptr)
         roster_.mention(node.peer());
@@ -188,6 +230,7 @@ awaitable<Result<void>> TableKeeper::update(ArcPtr arc, TableId id, Led& led) {
     led.not_before = runtime_.now() + (std::max(roster.nodes_size() - kNodesWithoutBatching, 0) * kBatchingPerNode);
   }
   led.roster = roster_number;
+  led.keeps_replicas = keeps_replicas;
   co_return Result<void>();
 }
 

@@ -37,6 +37,7 @@ class TableKeeper {
     std::map<std::string, wire::PlacementReport> reports;
     Time reports_due = Time::max();
     bool is_running = false;
+    bool keeps_replicas = false;  ///< The roster wants fewer, and the table waits for silent nodes.
     Time not_before{};
   };
 
@@ -44,6 +45,8 @@ class TableKeeper {
   awaitable<void> keep(ArcPtr arc, TableId id);
   awaitable<Result<void>> update(ArcPtr arc, TableId id, Led& led);
   awaitable<Result<PlacementTable>> first_table_of(ArcPtr arc, TableId id);
+  /// Returns true if a node that answers has every block of each bucket, as far as the table can tell.
+  awaitable<bool> is_within_reach(TablePtr table);
   void announce(const std::vector<TableId>& ids);
 
   Runtime& runtime_;

@@ -1,5 +1,6 @@
 // What the manual promises of repair, rebalancing, conversion and adoption in a ring.
 #include "daemon/node/cluster/store_watch.h"
+#include "proto/overview/health.h"
 #include "tests/sim/blocks/block_bed.h"
 #include "tests/sim/blocks/refusal.h"
 
@@ -148,6 +149,29 @@ TEST(Repair, ComesBeforeTheReleaseOfAllOtherReplicas) {
     bed.wait(60s);
     EXPECT_EQ(bed.shards(), "r");
     EXPECT_EQ(bed.get_from(0), Errc::ok);
+  }
+}
+
+TEST(Repair, OneReplicaWaitsUntilASilentHolderIsBackOrOut) {
+  for (const bool returns : {false, true}) {
+    SCOPED_TRACE(returns);
+    BlockBed bed;
+    bed.write_file();
+    const auto silent = (bed.ring.index_of(*bed.ring.leader_of(0)) + 1) % 3;
+    const auto health = [&] {
+      return Bed::call(bed.near, [](FileSystem& files) { return look_at_health(ring_client_of(files)); }).value();
+    };
+    bed.ring.host(silent).crash();
+    bed.ring.expect_replicas(1);
+    bed.configure([](wire::RingSettings& settings) { settings.set_replicas(1); });
+    bed.wait(20s);
+    EXPECT_EQ(health().count(ArcHealth::Copies::no_majority), 0U);
+    if (returns) bed.reboot(silent);
+    bed.wait(80s);
+    EXPECT_EQ(health().count(ArcHealth::Copies::all), 1U);
+    EXPECT_FALSE(health().arcs.at(0).is_moving());
+    EXPECT_EQ(bed.ring.table(0)->row_of(bed.block).listed().size(), 1U);
+    EXPECT_EQ(bed.read(bed.near), bed.contents.bytes.view());
   }
 }
 
