@@ -24,7 +24,8 @@ enum class Errc : std::uint16_t {
   wrong_ring = 6,   ///< node: the caller belongs to another ring · did not happen · check the address
   wrong_version = 7,  ///< node: no common protocol version · did not happen · upgrade the older side
   not_owner = 8,      ///< arc: this node does not lead the arc · did not happen · follow the hint or look the arc up
-  unavailable = 9,    ///< client: no holder of the arc answered within the deadline · UNKNOWN · EIO for the program
+  unavailable = 9,    ///< client: no holder of the arc answered within the deadline · UNKNOWN · EIO for the program.
+                      ///< Also node: a put's holders are down or lack disks · use another bucket, or wait
 
   // This node's disk.
   io_error = 20,   ///< disk: read or write failed · unknown · the node stops serving what it concerns
@@ -53,7 +54,7 @@ enum class Errc : std::uint16_t {
   interrupted = 57,     ///< EINTR: the program was sent a signal while it waited
   no_locks = 58,        ///< ENOLCK: too many locks on one file
   over_quota = 70,      ///< EDQUOT
-  read_only = 71,       ///< EROFS: it is in a snapshot. Also a put's holders have failed disks · use another bucket
+  read_only = 71,       ///< EROFS: it is in a snapshot. Also a shard's holder has no working disk
 
   // Between client and tree; programs never see these.
   stale = 60,           ///< tree: what the caller expected is no longer so · did not happen · read again, plan again

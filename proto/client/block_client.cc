@@ -41,7 +41,7 @@ constexpr std::size_t kTableBytesPerNode = sizeof(std::shared_ptr<void>);
 /// Returns true for an error that another node would report as well.
 bool is_verdict(Errc code) {
   return code == Errc::no_block || code == Errc::corrupt || code == Errc::stale || code == Errc::disk_full ||
-         code == Errc::read_only || code == Errc::exists || code == Errc::session_closed || code == Errc::cancelled;
+         code == Errc::exists || code == Errc::session_closed || code == Errc::cancelled;
 }
 
 PeerHealth::Transfer transfer_of(const Request& request) {
@@ -217,15 +217,7 @@ awaitable<Result<Reply>> BlockClient::call(Request& request, Wanted& wanted, Rou
 
 awaitable<Result<Reply>> BlockClient::call_put(Request& request, std::size_t bytes) {
   auto& put = *request.header.mutable_put_block();
-  const auto route = [&] {
-    return ranked(route_for(table_in(put), put.block(), bytes), PeerHealth::Transfer::put, bytes);
-  };
-  auto reply = co_await call(request, put, route());
-  // A refusal that the leader has passed on brings the table, but only a holder says which nodes to avoid.
-  if (reply.code() == Errc::read_only && placement_cost(put.block()) == 0) reply = co_await call(request, put, route());
-  // To a program, holders that are down or whose disks have failed are an outage and not a read-only filesystem.
-  if (reply.code() == Errc::read_only) reply.error().code = Errc::unavailable;
-  co_return reply;
+  return call(request, put, ranked(route_for(table_in(put), put.block(), bytes), PeerHealth::Transfer::put, bytes));
 }
 
 awaitable<Result<void>> BlockClient::put_block(std::string block, Bytes contents, KnownCrc crc) {

@@ -28,6 +28,9 @@ class RingClient : public Client {
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout) {
     return router_.call(std::move(to), std::move(request), timeout);
   }
+  awaitable<Result<Reply>> ask_holder(wire::Peer to, Request request, Duration timeout) {
+    return router_.ask_holder(std::move(to), std::move(request), timeout);
+  }
   awaitable<Result<Reply>> call_holder(wire::Peer to, Request request, Duration timeout) {
     return router_.call_holder(std::move(to), std::move(request), timeout);
   }

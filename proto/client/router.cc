@@ -164,17 +164,21 @@ awaitable<void> Router::meet_nodes(Endpoint node) {
   for (const auto& peer : reply->header.ring_info().peers()) add_peer(endpoint_of(peer));
 }
 
-awaitable<Result<Reply>> Router::call_holder(wire::Peer to, Request request, Duration timeout) {
+awaitable<Result<Reply>> Router::ask_holder(wire::Peer to, Request request, Duration timeout) {
   if (!health_.silent_for(to)) {
-    auto called = co_await call(endpoint_of(to), std::move(request), timeout);
-    const bool has_replied = called.has_value();
-    auto reply = answered(std::move(called));
-    if (has_replied && (reply.code() == Errc::unreachable || reply.code() == Errc::wrong_ring))
+    auto reply = co_await call(endpoint_of(to), std::move(request), timeout);
+    const auto refusal = reply ? static_cast<Errc>(reply->header.error()) : Errc::ok;
+    if (refusal == Errc::unreachable || refusal == Errc::wrong_ring)
       health_.note_absent(to);
-    else if (has_replied || reply.code() != Errc::timed_out || !health_.silent_for(to))
+    else if (reply.code() != Errc::timed_out || !health_.silent_for(to))
       co_return reply;
   }
   co_return Error{Errc::unreachable, endpoint_of(to).text() + " does not answer"};
+}
+
+awaitable<Result<Reply>> Router::call_holder(wire::Peer to, Request request, Duration timeout) {
+  auto reply = co_await ask_holder(std::move(to), std::move(request), timeout);
+  co_return answered(std::move(reply));
 }
 
 awaitable<Result<Reply>> Router::call(Endpoint to, Request request, Duration timeout) {
@@ -391,13 +395,16 @@ awaitable<Result<Reply>> Router::call_arc(ArcNumber arc, Request request, Durati
   for (auto since = runtime_.now();;) {
     bool has_uploaded = false;
     bool* const uploaded = uploads < kUploadsRepeatedMax ? &has_uploaded : nullptr;
-    auto reply = co_await try_arc(arc, request, deadline, since, nullptr, uploaded);
+    auto asked = co_await ask_leader(arc, request, deadline, since, nullptr, uploaded);
     if (has_uploaded) {
       ++uploads;
       since = runtime_.now();
       continue;
     }
-    if (reply.code() != Errc::unavailable || runtime_.now() >= co_await give_up_at(arc, since)) co_return reply;
+    const bool names_holders = asked && !asked->header.full().empty();
+    auto reply = answered(std::move(asked));
+    if (reply.code() != Errc::unavailable || names_holders) co_return reply;
+    if (const auto now = runtime_.now(); now >= co_await give_up_at(arc, since)) co_return reply;
     const bool has_answered = outages_.since(arc, runtime_.now()) == runtime_.now();
     if (has_answered && !std::exchange(is_repeated, true)) ++calls_repeated_;
     co_await runtime_.sleep(runtime_.jitter(kWaitEvery));
@@ -411,7 +418,13 @@ awaitable<Time> Router::give_up_at(ArcNumber arc, Time since) {
 }
 
 awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duration deadline, std::optional<Time> since,
-                                         Attempts* attempts, bool* has_uploaded) {
+                                         Attempts* attempts) {
+  auto reply = co_await ask_leader(arc, std::move(request), deadline, since, attempts, nullptr);
+  co_return answered(std::move(reply));
+}
+
+awaitable<Result<Reply>> Router::ask_leader(ArcNumber arc, Request request, Duration deadline,
+                                            std::optional<Time> since, Attempts* attempts, bool* has_uploaded) {
   const auto begun = runtime_.now();
   ++runtime_.counts().of("requests to arcs");
   ArcCall call(arc, runtime_.now(), deadline);
@@ -452,10 +465,7 @@ awaitable<Result<Reply>> Router::try_arc(ArcNumber arc, Request request, Duratio
           break;
         }
         if (reply && guess && asked.node == guess->at && !call.looked_up()) count_guess();
-        // The reply names a block's holders that are down. The caller can choose others, so it is not kept waiting.
-        if (reply && asked.code == Errc::unavailable && !reply->header.full().empty())
-          co_return Error{Errc::read_only, printable(asked.context)};
-        co_return answered(std::move(reply));
+        co_return reply;
       case ArcCall::Then::same_node:
         co_await runtime_.sleep(retry_pause(*this, call));
         call.again(std::move(asked.node));

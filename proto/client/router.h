@@ -71,18 +71,19 @@ class Router {
 
   /// Sends one request to one node, without a retry.
   awaitable<Result<Reply>> call(Endpoint to, Request request, Duration timeout);
-  /// Does the same for a holder of blocks, and returns the error in a reply. unreachable: the node is silent, or has
-  /// fallen silent during the call, so the request may have been executed.
+  /// Does the same for a holder of blocks. unreachable: the node is silent, or has fallen silent during the call, so
+  /// the request may have been executed.
+  awaitable<Result<Reply>> ask_holder(wire::Peer to, Request request, Duration timeout);
+  /// Calls ask_holder(), and returns the error in a reply.
   awaitable<Result<Reply>> call_holder(wire::Peer to, Request request, Duration timeout);
-  /// Sends the request to the arc's leader. With the default deadline, attempts are repeated until the timeout.
+  /// Sends the request to the arc's leader. With the default deadline, attempts are repeated until the timeout, unless
+  /// the refusal names holders to avoid: the caller can then choose another bucket.
   awaitable<Result<Reply>> call_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline);
   /// Sends the request to the arc's leader, in one attempt. If no node answers at all, that takes longer than the
   /// deadline, because the nodes may only be slow; but it does not go on beyond the client's timeout, counted `since`.
-  /// With `attempts` the request is a transaction that expires. With `has_uploaded` the attempt ends, and sets that,
-  /// when a large payload has moved for longer than any timeout and must be sent again.
+  /// With `attempts` the request is a transaction that expires.
   awaitable<Result<Reply>> try_arc(ArcNumber arc, Request request, Duration deadline = kClientDeadline,
-                                   std::optional<Time> since = {}, Attempts* attempts = nullptr,
-                                   bool* has_uploaded = nullptr);
+                                   std::optional<Time> since = {}, Attempts* attempts = nullptr);
   /// Client describes these.
   awaitable<Time> give_up_at(ArcNumber arc, Time since);
   bool has_outage() const { return calls_repeated_ > 0 || outages_.any(runtime_.now()); }
@@ -95,6 +96,10 @@ class Router {
  private:
   struct Walk;
 
+  /// Works as try_arc(), but leaves an error in the reply. With `has_uploaded` the attempt ends, and sets that, when a
+  /// large payload has moved for longer than any timeout and must be sent again.
+  awaitable<Result<Reply>> ask_leader(ArcNumber arc, Request request, Duration deadline, std::optional<Time> since,
+                                      Attempts* attempts, bool* has_uploaded);
   void count_guess();
   awaitable<Result<Location>> search(Id id, Locations* known, std::optional<Endpoint> dead, Time until, Duration hop);
   awaitable<Result<std::vector<Endpoint>>> candidates(ArcNumber arc, std::optional<Endpoint> dead, Time until,

@@ -156,8 +156,7 @@ int BlockHealth::replicas_without(const Row& row, const std::vector<bool>& gone)
 }
 
 int BlockHealth::spare_holders(const Row& row, const std::vector<bool>& gone) const {
-  // As in BlockWriter::is_quorum, one of two holders is enough only if it is the arc's only voter.
-  const auto quorum = row.holders == 2 && !row.has_sole_voter ? row.holders : write_quorum(row.holders);
+  const auto quorum = write_quorum(row.holders, row.has_sole_voter ? SoleVoter::included : SoleVoter::absent);
   const auto useless =
       std::ranges::count_if(row.ineligible, [&](NodeIndex node) { return !gone[node] && answers_[node]; });
   return replicas_without(row, gone) - static_cast<int>(useless) - static_cast<int>(quorum);

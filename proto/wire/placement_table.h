@@ -24,9 +24,12 @@ namespace chordfs {
 /// This is an index of PlacementTable::nodes.
 using NodeIndex = std::uint16_t;
 
-/// A block is acknowledged once so many of its holders have synced it. A ring of two goes on with one, as its arcs do.
-constexpr std::size_t write_quorum(std::size_t holders) {
-  return holders == 2 ? 1 : holders / 2 + 1;
+/// A block is acknowledged once so many of its holders have synced it. One of two is enough only if it is the arc's
+/// sole voter, on which the records depend alone as well. The default gives the number that every block is known to
+/// have.
+enum class SoleVoter : bool { absent, included };
+constexpr std::size_t write_quorum(std::size_t holders, SoleVoter voter = SoleVoter::included) {
+  return holders == 2 && voter == SoleVoter::included ? 1 : holders / 2 + 1;
 }
 
 class BucketRow {

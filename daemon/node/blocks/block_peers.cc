@@ -89,6 +89,11 @@ awaitable<Result<Reply>> BlockPeers::call(const PlacementTable& table, NodeIndex
   return hooks_.call(address_of(table.nodes[node].peer()), std::move(request), timeout);
 }
 
+awaitable<Result<Reply>> BlockPeers::ask(const PlacementTable& table, NodeIndex node, Request request,
+                                         Duration timeout) {
+  return client_.ask_holder(address_of(table.nodes[node].peer()), std::move(request), timeout);
+}
+
 awaitable<Result<BlockPart>> BlockPeers::read(TablePtr table, NodeIndex node, wire::GetBlock get, Duration timeout) {
   Request request;
   auto& wanted = *request.header.mutable_get_block() = get;

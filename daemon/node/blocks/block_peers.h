@@ -54,6 +54,8 @@ class BlockPeers {
   bool is_down(const PlacementTable& table, NodeIndex node);
 
   awaitable<Result<Reply>> call(const PlacementTable& table, NodeIndex node, Request request, Duration timeout);
+  /// Does the same, but leaves an error in the reply.
+  awaitable<Result<Reply>> ask(const PlacementTable& table, NodeIndex node, Request request, Duration timeout);
   /// Verifies the bytes of the reply. corrupt: they were altered on their way.
   awaitable<Result<BlockPart>> read(TablePtr table, NodeIndex node, wire::GetBlock get, Duration timeout);
   awaitable<Result<Reply>> write(const PlacementTable& table, ShardPlace place, const std::string& block,

@@ -5,7 +5,6 @@
 
 #include "daemon/node/blocks/adoption.h"
 #include "daemon/node/blocks/block_service.h"
-#include "daemon/node/blocks/other_holders.h"
 #include "daemon/node/shared/delete_blocks.h"
 #include "proto/base/reached.h"
 #include "proto/cluster/safety.h"
@@ -44,16 +43,17 @@ void describe(BlockStore::Listed stored, wire::BucketsReply::Block& listed) {
   listed.set_missing(!stored.is_held);
 }
 
-/// These refusals bring the table, with which the writer chooses another bucket.
-bool needs_other_holders(Errc code) {
-  return code == Errc::disk_full || code == Errc::read_only;
-}
-
 /// Asks the writer to avoid these nodes for blocks of the table's class.
 Reply avoiding(Reply reply, const std::vector<wire::Peer>& nodes, TableId id) {
   reply.header.mutable_full()->Add(nodes.begin(), nodes.end());
   if (!nodes.empty()) reply.header.set_full_class(id.storage_class());
   return reply;
+}
+
+/// A refusal that the writer can get around is a reply, so that it brings the table and the holders to avoid.
+Result<Reply> refusal_of_put(const Error& error, const std::vector<wire::Peer>& avoided, TableId id) {
+  if (error.code != Errc::disk_full && (error.code != Errc::unavailable || avoided.empty())) return error;
+  return avoiding(error_reply(error), avoided, id);
 }
 }  // namespace
 
@@ -193,11 +193,8 @@ awaitable<Result<Reply>> BlockService::put_with(TablePtr table, wire::PutBlock p
     co_return co_await forward(std::move(table), std::move(put), std::move(contents));
   }
   const auto outcome = co_await writer_.put(std::move(table), put.block(), std::move(contents), put.crc());
-  const auto code = outcome.result.code();
   if (outcome.result) co_return avoiding(Reply(), outcome.full, table_in(put));
-  if (!needs_other_holders(code) && (code != Errc::unavailable || outcome.full.empty()))
-    co_return outcome.result.error();
-  co_return avoiding(error_reply(outcome.result.error()), outcome.full, table_in(put));
+  co_return refusal_of_put(outcome.result.error(), outcome.full, table_in(put));
 }
 
 awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock put, Bytes contents) {
@@ -206,11 +203,15 @@ awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock pu
   put.set_version(table->version);
   put.mutable_to()->Clear();
   std::optional<Error> refusal;
+  std::vector<wire::Peer> avoided;
   for (const auto holder : holders) {
     Request request{.header = {}, .payload = contents};
     *request.header.mutable_put_block() = put;
-    auto reply = co_await peers_.call(*table, holder, std::move(request), kForwardTimeout);
-    if (needs_other_holders(reply.code())) co_return error_reply(reply.error());
+    auto asked = co_await peers_.ask(*table, holder, std::move(request), kForwardTimeout);
+    if (asked && !asked->header.full().empty())
+      avoided.assign(asked->header.full().begin(), asked->header.full().end());
+    auto reply = answered(std::move(asked));
+    if (reply.code() == Errc::disk_full) co_return refusal_of_put(reply.error(), avoided, table->id);
     // A holder that was cut off until a moment ago still believes that the others are down.
     if (reply.code() == Errc::unavailable)
       refusal = reply.error();
@@ -223,8 +224,8 @@ awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock pu
     if (!is_up(holder)) down.push_back(table->nodes[holder].peer());
   const auto error = refusal.value_or(Error{down.size() == holders.size() ? Errc::unavailable : Errc::busy,
                                             fmt::format("no holder of block {} answers", hex(put.block()))});
-  if (error.code == Errc::busy || down.empty() || !has_usable_bucket(*table, is_up)) co_return error;
-  co_return avoiding(error_reply(error), down, table->id);
+  if (avoided.empty() && writer_.has_usable_bucket(*table, is_up)) avoided = std::move(down);
+  co_return refusal_of_put(error, avoided, table->id);
 }
 
 // ---- Get ----

@@ -10,7 +10,8 @@ constexpr Duration kFarewellWait = 5s, kLookAtRosterEvery = 100ms;
 
 std::string sole_voter_of(const Arcs& arcs, ArcNumber number) {
   const auto arc = arcs.find(number);
-  if (!arc || !arc->raft || arc->raft->view().all_voters().size() != 1) return {};
+  if (!arc || !arc->raft || arc->raft->view().voters.size() > 1 || arc->raft->view().all_voters().size() != 1)
+    return {};
   return arc->raft->view().voters.front().node.bytes();
 }
 }  // namespace

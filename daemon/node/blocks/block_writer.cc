@@ -3,8 +3,8 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <ranges>
 
-#include "daemon/node/blocks/other_holders.h"
 #include "daemon/store/blocks/reed_solomon.h"
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
@@ -139,15 +139,28 @@ awaitable<Result<void>> BlockWriter::store(std::shared_ptr<Put> put, BlockPart w
   }
 }
 
+template <class Holders, class Counts>
+bool BlockWriter::is_quorum(const PlacementTable& table, const Holders& holders, const Counts& counts) const {
+  const auto voter = hooks_.sole_voter(table.id.arc());
+  const bool has_voter = !voter.empty() && std::ranges::any_of(holders, [&](NodeIndex node) {
+    return table.nodes[node].peer().node() == voter && counts(node);
+  });
+  return std::cmp_greater_equal(std::ranges::count_if(holders, counts),
+                                write_quorum(holders.size(), has_voter ? SoleVoter::included : SoleVoter::absent));
+}
+
 bool BlockWriter::is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const {
-  const auto count = static_cast<std::size_t>(
-      std::ranges::count_if(put.states, [&](const auto& one) { return counts(one.first, one.second); }));
-  if (put.layout.is_coded())
-    return count >= (planted(Defect::coded_put_acknowledged_at_k) ? put.layout.data : put.layout.write_quorum());
-  if (put.states.size() != 2 || count != 1) return count >= write_quorum(put.states.size());
-  // One of two holders is enough only if the arc's records depend on that node alone as well.
-  const auto voter = put.states.find(put.table->index_of(hooks_.sole_voter(put.table->id.arc())));
-  return voter != put.states.end() && counts(voter->first, voter->second);
+  const auto holders = std::views::keys(put.states);
+  const auto is_counted = [&](NodeIndex node) { return counts(node, put.states.at(node)); };
+  if (!put.layout.is_coded()) return is_quorum(*put.table, holders, is_counted);
+  const auto count = static_cast<std::size_t>(std::ranges::count_if(holders, is_counted));
+  return count >= (planted(Defect::coded_put_acknowledged_at_k) ? put.layout.data : put.layout.write_quorum());
+}
+
+bool BlockWriter::has_usable_bucket(const PlacementTable& table,
+                                    const std::function<bool(NodeIndex)>& is_usable) const {
+  return std::ranges::any_of(table.rows,
+                             [&](const BucketRow& row) { return is_quorum(table, row.holders(), is_usable); });
 }
 
 std::optional<Result<void>> BlockWriter::verdict(Put& put) {
@@ -192,10 +205,8 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
       const auto asked = put.states.find(node);
       return is_usable(node, asked == put.states.end() ? State::waiting : asked->second);
     };
-    // Mounts before version 0.5 would not understand read_only, and write only to the default class. A coded put turns
-    // to replicas first.
-    const bool may_move = !(are_up && put.table->id.is_default()) && !put.layout.is_coded() &&
-                          has_usable_bucket(*put.table, may_be_usable);
+    // A coded put turns to replicas first.
+    const bool may_move = !put.layout.is_coded() && has_usable_bucket(*put.table, may_be_usable);
     // The client looks for a bucket without these holders.
     for (const auto& [node, state] : put.states)
       if ((is_full || may_move) && state != State::full && !is_usable(node, state))
@@ -203,7 +214,7 @@ std::optional<Result<void>> BlockWriter::verdict(Put& put) {
     if (is_full) return refusal(Errc::disk_full, "are full or down, or have failed disks");
     if (!are_up) return refusal(Errc::unavailable, "are down");
     // Failed disks alone are no lack of space, for which the trash would be purged.
-    if (may_move) return refusal(Errc::read_only, "are down or have failed disks");
+    if (may_move) return refusal(Errc::unavailable, "are down or have failed disks");
   }
   // Replicas can stand in for fragments, so a coded put does not wait until a silent holder has become a suspect.
   const auto may_store = [&](NodeIndex node, State state) {

@@ -8,7 +8,7 @@
 //
 // Owner: BlockService. Thread: the Runtime's. Call stop() before destruction.
 // Errors: not_owner (a holder knows a later epoch), stale (the block was deleted), disk_full (no quorum has space),
-// busy (no quorum answers), unavailable (it has not for seconds), timed_out.
+// busy (no quorum answers), unavailable (it has not for seconds, or lacks disks), timed_out.
 
 #include <functional>
 #include <map>
@@ -43,6 +43,9 @@ class BlockWriter {
   /// This node must be a holder in the block's bucket. A request that repeats a running one shares its work.
   awaitable<Outcome> put(TablePtr table, std::string block, Bytes contents, std::uint32_t crc);
   bool is_putting(const std::string& block) const { return running_.contains(block); }
+  /// Returns true if some bucket has a quorum of usable holders, so that a writer can do better with another
+  /// identifier.
+  bool has_usable_bucket(const PlacementTable& table, const std::function<bool(NodeIndex)>& is_usable) const;
   /// Waits until each put that is acknowledged already has reached all its holders, or has reported those that missed
   /// it, but at most kStragglerWait.
   awaitable<void> wait_for_stragglers();
@@ -90,6 +93,9 @@ class BlockWriter {
   bool is_moving(const Put& put, NodeIndex node);
   /// Returns true if a quorum of the holders is among those that `counts` accepts.
   bool is_quorum(const Put& put, const std::function<bool(NodeIndex, State)>& counts) const;
+  /// Does the same for replicas on these holders.
+  template <class Holders, class Counts>
+  bool is_quorum(const PlacementTable& table, const Holders& holders, const Counts& counts) const;
   std::optional<Result<void>> verdict(Put& put);
   /// Returns true if the holder is late because all links are full, where any may be the last.
   bool is_on_full_link(const Put& put, NodeIndex node);

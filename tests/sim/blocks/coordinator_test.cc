@@ -76,7 +76,7 @@ class MockHolders : public StoreBed, public Transport {
     return runtime.run(finder.find(known, whole_block(0, name(0).id, Priority::user))).code();
   }
 
-  std::string states;
+  std::string states, sole_voter;
   std::function<void(NodeIndex, const wire::Request&, Reply&)> script = [](auto, const auto&, auto&) {};
   unsigned versions = 0, written = 0;
   Nodes missed;
@@ -93,7 +93,7 @@ class MockHolders : public StoreBed, public Transport {
   BlockWriter writer{runtime,
                      peers,
                      {.missed = [this](const PlacementTable&, NodeIndex node, Bucket) { missed.push_back(node); },
-                      .sole_voter = [](ArcNumber) { return std::string(); }}};
+                      .sole_voter = [this](ArcNumber) { return sole_voter; }}};
   BlockFinder finder{runtime, tables, peers};
 };
 
@@ -133,8 +133,8 @@ TEST_F(MockHolders, AWriteNeedsTheQuorumOfItsLayoutAndReportsWhoHasMissedIt) {
 
 TEST_F(MockHolders, AWriteIsTurnedAwayIfAnotherBucketHasAQuorum) {
   contents = counting_block(1000);
-  for (const auto& [holders, code, named] : {std::tuple("-xx-", Errc::read_only, 2U),
-                                             {"-xo-", Errc::read_only, 2U},
+  for (const auto& [holders, code, named] : {std::tuple("-xx-", Errc::unavailable, 2U),
+                                             {"-xo-", Errc::unavailable, 2U},
                                              {"-oo-", Errc::unavailable, 2U},
                                              {"-ooo", Errc::unavailable, 0U},
                                              {"-xxo", Errc::busy, 0U}}) {
@@ -149,6 +149,16 @@ TEST_F(MockHolders, AWriteIsTurnedAwayIfAnotherBucketHasAQuorum) {
     EXPECT_EQ(outcome.result.code(), code);
     EXPECT_EQ(outcome.full.size(), named);
     runtime.advance(5s);
+  }
+}
+
+TEST_F(MockHolders, ABucketOfTwoIsUsableWithTheSoleVoterAlone) {
+  set_holders("--");
+  const auto is_first = [](NodeIndex node) { return node == 0; };
+  EXPECT_FALSE(writer.has_usable_bucket(*table, is_first));
+  for (const auto voter : Nodes{0, 1}) {
+    sole_voter = table->nodes[voter].peer().node();
+    EXPECT_EQ(writer.has_usable_bucket(*table, is_first), voter == 0);
   }
 }
 

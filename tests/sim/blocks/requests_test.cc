@@ -199,6 +199,7 @@ TEST(BlockWrites, ALeaderForwardsOnePastADeadHolderAndPassesOnALackOfSpace) {
   request.mutable_put_block()->set_crc(bed.contents.block_crc);
   for (const auto node : holders) bed.ring.disk(node).fill(Room::blocks, 0);
   EXPECT_EQ(bed.ask(leader, request, bed.contents.bytes).code(), Errc::disk_full);
+  EXPECT_GE(Bed::files_of(bed.near).client().placement_cost(bed.block), 4) << "the refusal names two holders at least";
   for (const auto node : holders) bed.ring.disk(node).unfill();
   bed.ring.host(holders[0]).crash();
   bed.wait(10ms);
