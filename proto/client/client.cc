@@ -61,7 +61,17 @@ awaitable<Result<std::uint32_t>> Client::level_of(ArcNumber arc) {
   wire::Query usage;
   usage.mutable_arc_usage();
   CO_TRY(const auto answer, co_await query(arc, std::move(usage)));
+  note_level(arc, answer.level());
   co_return answer.level();
+}
+
+std::uint32_t Client::known_level(ArcNumber arc) const {
+  const auto known = levels_.find(arc);
+  return known == levels_.end() ? 0 : known->second;
+}
+
+void Client::note_level(ArcNumber arc, std::uint32_t level) {
+  if (level > known_level(arc)) levels_[arc] = level;
 }
 
 Error needs_upgrade() {

@@ -12,6 +12,7 @@
 #include <chrono>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -251,6 +252,9 @@ class Client {
   awaitable<Result<wire::QueryAnswer>> query(ArcNumber arc, wire::Query query);
   /// Asks the arc's leader for its feature level. Every version answers this, so it also serves as a ping.
   awaitable<Result<std::uint32_t>> level_of(ArcNumber arc);
+  /// Returns the highest level that level_of() or an answer has told, or 0.
+  std::uint32_t known_level(ArcNumber arc) const;
+  void note_level(ArcNumber arc, std::uint32_t level);
   /// Older versions refuse a request that they do not know as malformed or not permitted. This turns such an error into
   /// not_supported if the arc's level lacks the feature, and returns any other as it is.
   awaitable<Error> explain_refusal(ArcNumber arc, Feature needed, Error error);
@@ -314,6 +318,7 @@ class Client {
  private:
   std::uint64_t next_block_ = 1, next_ino_ = 0;
   std::deque<std::weak_ptr<const std::uint64_t>> block_holds_;  ///< Their numbers rise.
+  std::map<ArcNumber, std::uint32_t> levels_;
   Duration timeout_{};
   std::size_t waiting_puts_ = 0;
   bool is_transient_ = false;

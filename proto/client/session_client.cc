@@ -245,6 +245,7 @@ awaitable<Result<wire::Answer>> SessionClient::send(wire::Transaction transactio
     co_return reply.error();
   }
   auto& answer = *reply->header.mutable_answer();
+  client_.note_level(arc, answer.level());
   auto code = static_cast<Errc>(answer.error());
   if (code == Errc::session_closed && session_ == session) session_ = 0;
   if (code != Errc::ok && code != Errc::stale) co_return Error{code, answer.context()};

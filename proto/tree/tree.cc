@@ -243,6 +243,9 @@ std::string Tree::apply(std::uint32_t arc, MutableRecords& records, std::uint64_
   NotingWork noting(with_history);
   auto answer = apply_operation({{arcs_, arc}, parsed.now()}, noting, parsed);
   noting.tell(answer);
+  const auto& part = parsed.execute();
+  if (!part.owned().empty() || std::ranges::any_of(part.steps(), &wire::Step::has_own))
+    answer.set_level(level_of(records));
   return serialize(answer);
 }
 

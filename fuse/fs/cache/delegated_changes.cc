@@ -132,6 +132,7 @@ std::optional<wire::Answer> DelegatedRecords::apply(wire::Transaction& transacti
   }
   const auto now = client_.runtime().wall_now();
   for (auto& step : *part.mutable_steps()) step.set_at(now);
+  follow_level(part.arc());
   auto& records = arcs_.at(part.arc()).records;
   note_overwritten(records, part, client_.last_session());
   auto answer = execute(records, part, now);

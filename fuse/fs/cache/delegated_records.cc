@@ -42,14 +42,7 @@ void DelegatedRecords::add_directory(const wire::Inode& directory, const std::ve
   const auto dir = directory.attr().ino();
   const auto number = client_.arc_of_ino(dir);
   auto& arc = arcs_[number];
-  if (arc.records.map().empty()) {
-    wire::Settings settings;
-    // The arc may have a lower level. The features since delegations only count more, and refuse nothing of their
-    // holder.
-    settings.set_level(kLevelCurrent);
-    settings.set_mirror(true);
-    tree::put_settings(arc.records, settings);
-  }
+  follow_level(number);
   // A newer lease says nothing about the delegations that were held before it.
   if (!holds_any_in(number)) arc.lease = lease;
   arc.records.put(tree::inode_key(dir), tree::serialize(directory));
@@ -59,6 +52,16 @@ void DelegatedRecords::add_directory(const wire::Inode& directory, const std::ve
   directories_[dir] = {
       .session = directory.attr().writer(), .written_as = directory.attr().written_as(), .lease = lease};
   note_use(dir);
+}
+
+void DelegatedRecords::follow_level(ArcNumber number) {
+  auto& arc = arcs_.at(number);
+  const auto level = client_.known_level(number);
+  if (std::exchange(arc.level, level) == level && !arc.records.map().empty()) return;
+  auto settings = tree::load_settings(arc.records);
+  settings.set_level(level);
+  settings.set_mirror(true);
+  tree::put_settings(arc.records, settings);
 }
 
 void DelegatedRecords::add_file(const wire::DelegatedPage::File& file) {

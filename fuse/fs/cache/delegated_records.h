@@ -31,6 +31,7 @@ class DelegatedRecords {
       : client_(client), bytes_max_(bytes_max), is_open_(std::move(is_open)) {}
 
   /// Adds a directory whose delegation was just granted. `lease` is the stamp of the lease that came with the grant.
+  /// The client must know the arc's level.
   void add_directory(const wire::Inode& directory, const std::vector<wire::DirEntry>& entries, std::uint64_t lease);
   /// Adds a file of a delegated directory. The caller has made sure that this mount has not changed it since it was
   /// read.
@@ -111,6 +112,7 @@ class DelegatedRecords {
   struct Arc {
     MemoryRecords records;
     std::uint64_t lease = 0;
+    std::uint32_t level = 0;
   };
   struct Directory {
     std::uint64_t session = 0, written_as = 0;  ///< These two identify the delegation.
@@ -124,6 +126,8 @@ class DelegatedRecords {
     bool short_map = false;
     bool is_inline = false;
   };
+  /// Gives the records the arc's feature level, which may rise while a delegation is held.
+  void follow_level(ArcNumber number);
   const Arc* arc_of(Ino ino) const;
   std::optional<wire::Attr> attr_of(Ino ino) const;
   bool holds_any_in(ArcNumber arc) const;

@@ -304,7 +304,7 @@ awaitable<Result<wire::Attr>> Namespace::make_unnamed(Ino dir, wire::Inode inode
   CO_TRY(const auto parent, co_await core_.metadata.get_attr(dir));
   if (parent.flags() & kFlagImmutable) co_return Error{Errc::not_permitted, "the directory is immutable"};
   const auto arc = core_.client.arc_of_ino(dir);
-  // Delegated records have every feature, so only the arc knows whether it could link the file.
+  // Otherwise an old ring would refuse only the link, when the file is written.
   if (!links_unnamed_.contains(arc)) {
     CO_TRY(const auto level, co_await core_.client.level_of(arc));
     // Programs fall back to a named file at this error.

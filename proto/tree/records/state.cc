@@ -195,7 +195,9 @@ void State::erase_inode(std::uint64_t ino) {
 
 void State::changed(wire::Inode& inode) {
   auto* attr = inode.mutable_attr();
-  if (inode.counted_from() == 0 && supports(level(), feature::kChangeCounters)) inode.set_counted_from(attr->version());
+  // A mount's journal may be replayed after an upgrade, and then needs the version from before its changes.
+  if (inode.counted_from() == 0 && (supports(level(), feature::kChangeCounters) || settings().mirror()))
+    inode.set_counted_from(attr->version());
   attr->set_version(attr->version() + 1);
   inodes_.at(attr->ino()).dirty = true;
 }

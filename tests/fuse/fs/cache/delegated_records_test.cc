@@ -22,6 +22,7 @@ class DelegatedRecordsTest : public testing::Test {
  protected:
   void SetUp() override {
     ASSERT_TRUE(world.run(client.open_session("test")));
+    client.note_level(kArc, first_level);
     top = add_directory({});
   }
   wire::Inode new_inode(wire::FileType type) {
@@ -87,6 +88,7 @@ class DelegatedRecordsTest : public testing::Test {
   Partitions partitions{client};
   Ino opened = 0;
   DelegatedRecords records{client, kBytesMax, [this](Ino ino) { return ino == opened; }};
+  std::uint32_t first_level = kLevelCurrent;
   Ino top = 0;
   wire::Transaction last;  ///< This is what the arc would be sent.
 };
@@ -100,6 +102,37 @@ TEST_F(DelegatedRecordsTest, ANewDirectoryIsDelegatedAtBirth) {
   EXPECT_EQ(records.directory_over(file), dir);
   EXPECT_EQ(make(dir, "file", wire::FILE_REGULAR), 0) << "the name is taken";
   EXPECT_EQ(make(client.new_ino(kArc), "file", wire::FILE_REGULAR), 0) << "another directory";
+}
+
+TEST_F(DelegatedRecordsTest, AGrantTellsTheLevelOfTheArc) {
+  wire::Step step;
+  step.mutable_own()->set_dir(kRootIno);
+  step.mutable_own()->set_entries_max(10);
+  const auto grant = world.run(client.transact(transaction_of(client, kRootIno, std::move(step)), 0));
+  ASSERT_TRUE(grant);
+  EXPECT_EQ(grant->level(), kLevelCurrent);
+}
+
+class DelegatedRecordsOfOldArc : public DelegatedRecordsTest {
+ protected:
+  DelegatedRecordsOfOldArc() { first_level = feature::kDelegations.first_level; }
+};
+
+TEST_F(DelegatedRecordsOfOldArc, GetAFeatureOnlyWhenTheArcHasIt) {
+  const auto has_birth_time = [this](const std::string& name) {
+    last = plan_make(partitions, {top, name}, new_inode(wire::FILE_REGULAR), false);
+    const auto answer = records.apply(last).value();
+    return std::ranges::any_of(answer.attrs(), [](const wire::Attr& attr) { return attr.born() != 0; });
+  };
+  EXPECT_FALSE(has_birth_time("before"));
+  ASSERT_TRUE(world.run(client.level_of(kArc)));
+  EXPECT_TRUE(has_birth_time("after"));
+}
+
+TEST_F(DelegatedRecordsOfOldArc, BaseAReplayOnTheVersionBeforeTheirChanges) {
+  const auto file = make(top, "file", wire::FILE_REGULAR);
+  for (const auto size : {1U, 2U, 3U}) ASSERT_TRUE(truncate(file, size));
+  EXPECT_EQ(last.parts(0).steps(0).base_version(), 1U);
 }
 
 TEST_F(DelegatedRecordsTest, WithoutMemoryTheDirectoryGoesThatWasUsedLongestAgo) {
