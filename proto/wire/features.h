@@ -75,6 +75,7 @@ inline constexpr Feature kSessionEpochs{
     9};                                     ///< Sessions after a recovery have higher numbers, whatever the clocks did.
 inline constexpr Feature kMirrorKeys{9};    ///< A mirror retires its own keys, and releases only its own failback.
 inline constexpr Feature kUsageRecount{9};  ///< Arcs can tell each other their recursive usage afresh.
+inline constexpr Feature kUnscheduling{9};  ///< A snapshot can leave its schedule, and return to it.
 inline constexpr Feature kLinkRepairs{9};   ///< A repair of a link passes inode flags, and applies only once.
 inline constexpr Feature kRevokedTokens{9};   ///< A revocation withdraws the tokens that the member has created.
 inline constexpr Feature kStorageClasses{9};  ///< Inodes and blocks have a class, and arcs a table for each.

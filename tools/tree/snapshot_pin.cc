@@ -4,7 +4,7 @@
 
 #include "proto/base/text/printable.h"
 #include "proto/snapshots/catalog.h"
-#include "proto/tree/admin/snapshot_catalog.h"
+#include "proto/wire/features.h"
 
 namespace chordfs::cli {
 

@@ -13,12 +13,7 @@
 
 #include "proto/base/result.h"
 #include "proto/state/memory_records.h"
-#include "proto/wire/features.h"
 #include "proto/wire/tree.pb.h"
-
-namespace chordfs::feature {
-inline constexpr Feature kUnscheduling{9};  ///< A snapshot can leave its schedule, and return to it.
-}  // namespace chordfs::feature
 
 namespace chordfs::tree {
 
