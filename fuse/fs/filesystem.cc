@@ -381,8 +381,8 @@ void FileSystem::before_confirming_releases(std::function<awaitable<void>()> rea
 void FileSystem::note_lock_holder(Ino ino, std::uint32_t process) {
   if (impl_->core.inodes.contains(ino)) impl_->locks.mappings().note(ino, process);
 }
-void FileSystem::find_mappings_with(FindMappedFiles find) {
-  impl_->locks.mappings().connect_kernel(std::move(find));
+void FileSystem::find_mappings_with(MappingHooks hooks) {
+  impl_->locks.mappings().connect_kernel(std::move(hooks));
 }
 awaitable<Result<std::optional<wire::FileLock>>> FileSystem::test_lock(Handle handle, wire::FileLock lock) {
   return impl_->files.test_lock(handle, std::move(lock));

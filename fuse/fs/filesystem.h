@@ -167,7 +167,7 @@ class FileSystem {
   /// The process locks, unlocks or closes the open file. `find` is asked for its mappings before another mount gets a
   /// lock.
   void note_lock_holder(Ino ino, std::uint32_t process);
-  void find_mappings_with(FindMappedFiles find);
+  void find_mappings_with(MappingHooks hooks);
   /// A lock that is in the way of this one, if there is any.
   awaitable<Result<std::optional<wire::FileLock>>> test_lock(Handle handle, wire::FileLock lock);
   /// flush(); then the process loses all its record locks on the file, as POSIX has it.

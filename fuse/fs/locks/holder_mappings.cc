@@ -21,11 +21,11 @@ awaitable<HolderMappings::Writable> HolderMappings::mappings_of_last(const Inode
   const auto locked = inode.ino;
   if ((inode.write_handles == 0 || inode.shown_size() == 0) && !has_other_writers(locked)) co_return Writable();
   const auto holders = holders_.find(locked);
-  if (!find_.of_processes || holders == holders_.end() || holders->second.empty())
+  if (!hooks_.of_processes || holders == holders_.end() || holders->second.empty())
     co_return Writable{.locked_file = true};
   const auto last = std::ranges::max_element(holders->second, {}, [](const auto& entry) { return entry.second; });
   std::vector<std::uint32_t> processes(1, last->first);
-  const auto find = find_.of_processes;
+  const auto find = hooks_.of_processes;
   auto mapped = co_await find(std::move(processes), holder == Holder::waiting ? locked : 0);
   const Writable found{.locked_file = mapped.writable.erase(locked) > 0, .other_files = !mapped.writable.empty()};
   if (mapped.is_complete || !holders_.contains(locked)) co_return found;
@@ -37,7 +37,7 @@ awaitable<HolderMappings::Writable> HolderMappings::mappings_of_last(const Inode
 
 awaitable<void> HolderMappings::probe(const InodeState& inode, std::vector<wire::FileLock> held,
                                       wire::FileLock released) {
-  const auto drop = find_.by_drop;
+  const auto drop = hooks_.by_drop;
   if (!drop || inode.write_handles == 0 || inode.locks.is_mapped()) co_return;
   std::uint64_t first = kLockEndMax, last = 0;
   for (const auto& lock : held) {
@@ -53,10 +53,10 @@ awaitable<Result<void>> HolderMappings::write_back(Ino locked) {
   const auto holders = holders_.find(locked);
   if (holders == holders_.end()) co_return Result<void>();
   const auto last_note = notes_;
-  if (find_.of_processes && has_other_writers(locked)) {
+  if (hooks_.of_processes && has_other_writers(locked)) {
     std::vector<std::uint32_t> processes;
     for (const auto& [process, note] : holders->second) processes.push_back(process);
-    const auto find = find_.of_processes;
+    const auto find = hooks_.of_processes;
     const auto mapped = co_await find(std::move(processes), 0);
     for (const auto ino : mapped.shared) {
       const auto file = core_.inodes.find(ino);

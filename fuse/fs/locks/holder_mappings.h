@@ -17,7 +17,7 @@ class HolderMappings {
  public:
   HolderMappings(Core& core, WriteBehind& writes) : core_(core), writes_(writes) {}
 
-  void connect_kernel(FindMappedFiles find) { find_ = std::move(find); }
+  void connect_kernel(MappingHooks hooks) { hooks_ = std::move(hooks); }
 
   /// The process locks or unlocks the file. 0 stands for one in another PID namespace.
   void note(Ino locked, std::uint32_t process) { holders_[locked][process] = ++notes_; }
@@ -39,7 +39,7 @@ class HolderMappings {
   /// Has the kernel write back the bytes that `released` takes from the exclusive locks in `held`. A dirty page among
   /// them marks the file as mapped, whatever /proc shows. The file's other pages stay cached.
   awaitable<void> probe(const InodeState& inode, std::vector<wire::FileLock> held, wire::FileLock released);
-  bool is_drop_blocked(Ino ino) const { return find_.is_drop_blocked(ino); }
+  bool is_drop_blocked(Ino ino) const { return hooks_.is_drop_blocked(ino); }
   /// Writes back and commits the other files that the noted processes have mapped, and then forgets these processes.
   /// It fails if dirty data is left, which would land under the next holder's lock.
   awaitable<Result<void>> write_back(Ino locked);
@@ -52,7 +52,7 @@ class HolderMappings {
 
   Core& core_;
   WriteBehind& writes_;
-  FindMappedFiles find_;
+  MappingHooks hooks_;
   /// Each process has the number of its last note.
   std::map<Ino, std::map<std::uint32_t, std::uint64_t>> holders_;
   std::uint64_t notes_ = 0;

@@ -17,7 +17,7 @@ struct MappedFiles {
   bool is_complete = true;      ///< It is false if a running process could not be examined.
 };
 
-struct FindMappedFiles {
+struct MappingHooks {
   /// Unless `repeated_for` is 0, the answer may be that of a recent call for the same file. The processes
   /// must then be waiting for the mount.
   std::function<awaitable<MappedFiles>(std::vector<std::uint32_t> processes, Ino repeated_for)> of_processes = {};
