@@ -148,8 +148,8 @@ awaitable<Result<void>> FileLocks::hand_over(std::shared_ptr<InodeState> inode) 
   const auto session = core_.session.number();
   // The next holder must see what was written under these locks.
   co_await write_back_mappings(*inode);
-  auto flushed = co_await mappings_.write_back(inode->ino);
-  if (flushed) flushed = co_await writes_.commit(inode);
+  CO_TRY_VOID(co_await mappings_.write_back(inode->ino));
+  const auto flushed = co_await writes_.commit(inode);
   // A lock of the whole file keeps that holder out as well as the delegation does, and its release flushes too.
   if (flushed.code() != Errc::disk_full || !is_locked_whole(*inode)) CO_TRY_VOID(flushed);
   wire::Step last;
