@@ -364,6 +364,17 @@ awaitable<Result<T>> Files::durably(Handle handle, CallNumber call, awaitable<Re
   co_return done;
 }
 
+awaitable<Result<void>> Files::sync_if_nfs(Handle handle, CallNumber call, awaitable<Result<void>> change) {
+  if (!is_of_nfs_server(handle)) return change;
+  return durably(handle, call, std::move(change));
+}
+
+awaitable<Result<std::uint64_t>> Files::sync_if_nfs(Handle handle, CallNumber call,
+                                                    awaitable<Result<std::uint64_t>> change) {
+  if (!is_of_nfs_server(handle)) return change;
+  return durably(handle, call, std::move(change));
+}
+
 awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source,
                                      const PageChanges* changes) {
   if (!is_of_nfs_server(handle) || source == Source::mapping)
@@ -376,20 +387,6 @@ awaitable<Result<void>> Files::append(Handle handle, std::uint64_t expected, Byt
   if (!is_of_nfs_server(handle)) return take_append(handle, expected, std::move(bytes), rest, call, source);
   // The kernel may end the call after any part, so none waits for its rest.
   return durably(handle, call, take_append(handle, expected, std::move(bytes), 0, call, Source::synchronous_call));
-}
-
-awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
-                                        CallNumber call) {
-  auto change = take_allocation(handle, offset, length, how, call);
-  if (!is_of_nfs_server(handle)) return change;
-  return durably(handle, call, std::move(change));
-}
-
-awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
-                                             std::uint64_t length, CallNumber call) {
-  auto change = take_copy(from, from_offset, to, to_offset, length, call);
-  if (!is_of_nfs_server(to)) return change;
-  return durably(to, call, std::move(change));
 }
 
 awaitable<Result<void>> Files::take_write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call,
@@ -516,8 +513,8 @@ awaitable<Result<void>> Files::sync(Ino ino, std::optional<Handle> handle, CallN
   co_return done;
 }
 
-awaitable<Result<void>> Files::take_allocation(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
-                                               CallNumber call) {
+awaitable<Result<void>> Files::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
+                                        CallNumber call) {
   const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(auto file, co_await usable(handle));
   CO_TRY_VOID(co_await core_.ancestors.check_writable(file->inode->attr));
@@ -532,8 +529,8 @@ awaitable<Result<std::optional<std::uint64_t>>> Files::seek(Handle handle, std::
   co_return found;
 }
 
-awaitable<Result<std::uint64_t>> Files::take_copy(Handle from, std::uint64_t from_offset, Handle to,
-                                                  std::uint64_t to_offset, std::uint64_t length, CallNumber call) {
+awaitable<Result<std::uint64_t>> Files::copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
+                                             std::uint64_t length, CallNumber call) {
   const ChangesInProgress::Change counted(core_.changes);
   CO_TRY(auto source, co_await usable(from));
   CO_TRY(auto target, co_await usable(to));

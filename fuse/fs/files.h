@@ -52,6 +52,9 @@ class Files {
   awaitable<Result<std::optional<std::uint64_t>>> seek(Handle handle, std::uint64_t offset, Seek what);
   awaitable<Result<std::uint64_t>> copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
                                         std::uint64_t length, CallNumber call);
+  /// Runs an allocation or a copy, or repeats its answer. For an NFS server's handle it then makes that durable.
+  awaitable<Result<void>> sync_if_nfs(Handle handle, CallNumber call, awaitable<Result<void>> change);
+  awaitable<Result<std::uint64_t>> sync_if_nfs(Handle handle, CallNumber call, awaitable<Result<std::uint64_t>> change);
   awaitable<void> release(Handle handle);
   /// Commits what is unsent and closes every handle. In an outage it tries until that time.
   /// Fails if dirty data of any of the files could not be committed.
@@ -75,10 +78,6 @@ class Files {
                                      const PageChanges* changes);
   awaitable<Result<void>> take_append(Handle handle, std::uint64_t expected, Bytes bytes, std::uint64_t rest,
                                       CallNumber call, Source source);
-  awaitable<Result<void>> take_allocation(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
-                                          CallNumber call);
-  awaitable<Result<std::uint64_t>> take_copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
-                                             std::uint64_t length, CallNumber call);
   bool is_of_nfs_server(Handle handle) const;
   /// Runs a change through an NFS server's handle, and makes it durable (core/inode/open_file.h).
   template <class T>

@@ -409,16 +409,20 @@ awaitable<Result<void>> FileSystem::sync_directory(Ino ino, CallNumber call) {
 }
 awaitable<Result<void>> FileSystem::allocate(Handle handle, std::uint64_t offset, std::uint64_t length, Allocate how,
                                              CallNumber call) {
-  if (impl_->has_happened(call)) return impl_->resumption.answer(call);
-  return impl_->files.allocate(handle, offset, length, how, call);
+  auto& files = impl_->files;
+  return files.sync_if_nfs(
+      handle, call,
+      impl_->has_happened(call) ? impl_->resumption.answer(call) : files.allocate(handle, offset, length, how, call));
 }
 awaitable<Result<std::optional<std::uint64_t>>> FileSystem::seek(Handle handle, std::uint64_t offset, Seek what) {
   return impl_->files.seek(handle, offset, what);
 }
 awaitable<Result<std::uint64_t>> FileSystem::copy(Handle from, std::uint64_t from_offset, Handle to,
                                                   std::uint64_t to_offset, std::uint64_t length, CallNumber call) {
-  if (impl_->has_happened(call)) return impl_->resumption.answer_with_length(call);
-  return impl_->files.copy(from, from_offset, to, to_offset, length, call);
+  auto& files = impl_->files;
+  return files.sync_if_nfs(to, call,
+                           impl_->has_happened(call) ? impl_->resumption.answer_with_length(call)
+                                                     : files.copy(from, from_offset, to, to_offset, length, call));
 }
 awaitable<void> FileSystem::release(Handle handle) {
   return impl_->files.release(handle);
