@@ -1,6 +1,7 @@
 #include "fuse/mount/kernel/kernel_inodes.h"
 
 #include <linux/fuse.h>
+#include <spdlog/spdlog.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -10,6 +11,8 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <csignal>
 #include <cstring>
+#include <optional>
+#include <system_error>
 #include <thread>
 
 #include "proto/base/at_end.h"
@@ -290,17 +293,29 @@ awaitable<void> KernelInodes::let_go(std::vector<Ino> orphans) {
   }
 }
 
+static std::optional<std::thread> try_to_start(const std::function<void()>& work) {
+  try {
+    return std::thread(work);
+  } catch (const std::system_error&) {
+    return std::nullopt;
+  }
+}
+
 static awaitable<void> run_apart(Runtime& runtime, std::function<void()> work) {
+  constexpr Duration kStartAgainAfter = 100ms;
   OneShot<Nothing> done;
-  std::thread thread([&runtime, &done, &work] {
+  const auto run = [&runtime, &done, &work] {
     sigset_t all;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, nullptr);
     work();
     asio::post(runtime.executor(), [&done] { done.set({}); });
-  });
+  };
+  auto thread = try_to_start(run);
+  if (!thread) spdlog::warn("calls wait because the mount cannot start a thread: raise its limit of tasks or memory");
+  for (; !thread; thread = try_to_start(run)) co_await runtime.sleep(kStartAgainAfter);
   co_await done.wait();
-  thread.join();
+  thread->join();
 }
 
 awaitable<void> apart(Runtime& runtime, std::function<void()> work) {
