@@ -254,6 +254,10 @@ awaitable<Result<wire::Attr>> FileSystem::set_attributes(Ino ino, SetAttributes 
   if (set.atime || set.atime_now) impl_->access_times.forget(ino);
   return impl_->if_writable({ino}, impl_->attributes.set(ino, set, call));
 }
+awaitable<Result<bool>> FileSystem::has_both_names(Ino ino, fs::EntryPlace one, fs::EntryPlace other) {
+  return impl_->names.has_both_names(ino, std::move(one), std::move(other));
+}
+
 awaitable<Result<std::string>> FileSystem::read_link(Ino ino) {
   return impl_->attributes.read_link(ino);
 }

@@ -108,6 +108,8 @@ class FileSystem {
   awaitable<Result<void>> rename(Ino dir, std::string name, Ino to_dir, std::string to_name, Rename how,
                                  std::optional<Caller> whiteout = std::nullopt, CallNumber call = 0,
                                  Caller remover = {}, MayRemove may = {});
+  /// Returns true if these are hard links of the inode at one moment, which two lookups cannot show.
+  awaitable<Result<bool>> has_both_names(Ino ino, fs::EntryPlace one, fs::EntryPlace other);
   awaitable<Result<std::string>> read_link(Ino ino);
 
   awaitable<Result<Opened>> open(Ino ino, CallNumber call = 0, Access access = Access::read_write);

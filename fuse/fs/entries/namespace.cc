@@ -422,7 +422,7 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, MayRemo
     if (ask.how == Rename::exchange) CO_TRY_VOID(co_await send_contents(target.ino));
     if (auto verdict = attempts.saw(ask.from, source.ino, target.ino)) co_return *std::move(verdict);
     if (source.present() && source.ino == target.ino && ask.from != ask.to) {
-      CO_TRY(const bool are_links, co_await has_both_names(source.ino, ask, attempts));
+      CO_TRY(const bool are_links, co_await has_both_names(source.ino, ask.from, ask.to, &attempts));
       if (!are_links) {
         co_await attempts.failed(core_.runtime(), Outcome::plan_again);
         continue;
@@ -480,7 +480,7 @@ awaitable<Result<void>> Namespace::rename(RenameAsk ask, Caller remover, MayRemo
   }
 }
 
-awaitable<Result<bool>> Namespace::has_both_names(Ino ino, const RenameAsk& ask, Attempts& attempts) {
+awaitable<Result<bool>> Namespace::has_both_names(Ino ino, EntryPlace one, EntryPlace other, Attempts* attempts) {
   if (core_.metadata.is_read_only(ino)) co_return true;
   // Only the arc lists an inode's names, so it must have those in the journal.
   CO_TRY_VOID(co_await core_.delegations.flush(ino));
@@ -492,7 +492,7 @@ awaitable<Result<bool>> Namespace::has_both_names(Ino ino, const RenameAsk& ask,
   if (removed_meanwhile(answer.code())) co_return false;
   CO_TRY_VOID(answer);
   const auto& attr = answer->inode().attr();
-  attempts.saw_ctime(attr.ctime());
+  if (attempts != nullptr) attempts->saw_ctime(attr.ctime());
   if (attr.type() == wire::FILE_DIRECTORY || attr.nlink() < 2) co_return false;
   // An inode from before feature::kAccounting may not know all its names.
   if (std::cmp_less(answer->names_size(), attr.nlink())) co_return true;
@@ -501,7 +501,7 @@ awaitable<Result<bool>> Namespace::has_both_names(Ino ino, const RenameAsk& ask,
       return name.dir() == place.dir && name.hash() == hash;
     });
   };
-  co_return has(ask.from) && has(ask.to);
+  co_return has(one) && has(other);
 }
 
 awaitable<void> Namespace::cover_moved_dentry(Ino ino, Ino from, EntryPlace to) {

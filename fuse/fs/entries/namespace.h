@@ -29,6 +29,10 @@ class Namespace {
   /// `whiteout`: see FileSystem.
   awaitable<Result<void>> rename(RenameAsk ask, Caller remover, MayRemove may, std::optional<Caller> whiteout,
                                  CallNumber call);
+  /// Returns true if the inode has both names at one moment, which two lookups cannot show.
+  awaitable<Result<bool>> has_both_names(Ino ino, EntryPlace one, EntryPlace other) {
+    return has_both_names(ino, std::move(one), std::move(other), nullptr);
+  }
   void bypass_trash() { uses_trash_ = false; }
   void link_without_charge() { charges_links_ = false; }
 
@@ -59,8 +63,7 @@ class Namespace {
   /// Tells the arc in the background that a file without a name is open. A change in the journal does not say so, and
   /// the mount may be cut off before its next renewal.
   void assert_open(Ino ino);
-  /// Returns true if the inode has both names at one moment, which two lookups cannot show.
-  awaitable<Result<bool>> has_both_names(Ino ino, const RenameAsk& ask, Attempts& attempts);
+  awaitable<Result<bool>> has_both_names(Ino ino, EntryPlace one, EntryPlace other, Attempts* attempts);
   awaitable<Result<void>> check_ancestors(RenameAsk ask, Found source, Found target);
   /// Returns when no other mount can change the new name while the kernel still caches it.
   awaitable<void> cover_moved_dentry(Ino ino, Ino from, EntryPlace to);

@@ -40,20 +40,31 @@ bool MovedNames::may_have_moved(const wire::Attr& attr, Ino dir, const std::stri
   return inodes_.at(place) != attr.ino() || found_before(attr.ino(), place, thread).has_value();
 }
 
+awaitable<bool> MovedNames::is_hard_link(Ino ino, Name name, Name place, SystemCall call) {
+  // An exchange needs its two inodes in any case.
+  if (call.is_exchange()) co_return false;
+  // To a lookup, a name that another mount has just moved back passes for a hard link. Only a rename is harmed by that.
+  if (call.is_rename()) {
+    const fs::EntryPlace one{name.dir, name.name}, other{place.dir, place.name};
+    const auto has_both = co_await files_.has_both_names(ino, one, other);
+    co_return has_both.value_or(false);
+  }
+  const auto there = co_await files_.lookup(name.dir, name.name);
+  co_return there ? there->ino() == ino : there.code() != Errc::not_found;
+}
+
 awaitable<std::vector<std::pair<MovedNames::Name, Time>>> MovedNames::old_names(const wire::Attr& attr,
                                                                                 const Name& place, pid_t thread) {
   const bool is_directory = attr.type() == wire::FILE_DIRECTORY;
   const auto now = files_.client().runtime().now();
-  std::optional<bool> may_be_link;
+  std::optional<SystemCall> call;
   std::vector<std::pair<Name, Time>> old;
   for (auto& [name, looked_up_at] : inodes_.names_of(attr.ino(), kOtherNamesMax)) {
     const bool changes_parent = is_directory && name.dir != place.dir;
     if (!changes_parent && now > looked_up_at + kRenameLookupsWithin) continue;
-    // A name that another exchange has just moved back would pass for a hard link.
-    if (!may_be_link) may_be_link = has_hard_links(attr) && !is_exchanging(thread);
-    if (*may_be_link) {
-      const auto there = co_await files_.lookup(name.dir, name.name);
-      if (there ? there->ino() == attr.ino() : there.code() != Errc::not_found) continue;
+    if (has_hard_links(attr)) {
+      if (!call) call = system_call_of(thread).value_or(SystemCall());
+      if (co_await is_hard_link(attr.ino(), name, place, *call)) continue;
     }
     old.emplace_back(std::move(name), looked_up_at);
   }

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "fuse/fs/filesystem.h"
+#include "fuse/mount/caller/system_call.h"
 #include "fuse/mount/kernel/kernel_inodes.h"
 #include "proto/base/lru.h"
 #include "proto/base/task.h"
@@ -78,6 +79,7 @@ class MovedNames {
   std::optional<Name> found_before(Ino ino, const Name& place, pid_t thread);
   /// Decides about a lookup that may be the second one of a rename.
   Answer guard_rename(Ino ino, const Name& place, pid_t thread, Time old_name_at);
+  awaitable<bool> is_hard_link(Ino ino, Name name, Name place, SystemCall call);
   awaitable<std::vector<std::pair<Name, Time>>> old_names(const wire::Attr& attr, const Name& place, pid_t thread);
   awaitable<void> invalidate(Name name, OneShot<Nothing> done);
 
