@@ -15,6 +15,7 @@
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/outcome.h"
 #include "proto/tree/records/state.h"
+#include "proto/wire/features.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
 
