@@ -2,6 +2,8 @@
 
 #include <spdlog/spdlog.h>
 
+#include <ranges>
+
 #include "daemon/node/cluster/roster_keeper.h"
 #include "daemon/node/planner/planner.h"
 #include "daemon/node/shared/propose.h"
@@ -159,15 +161,20 @@ awaitable<Result<PlacementTable>> TableKeeper::first_table_of(ArcPtr arc, TableI
                             : empty_table(id, voters, roster_for(roster_.known(), id.storage_class()), tables_.arcs());
 }
 
-awaitable<bool> TableKeeper::is_within_reach(TablePtr table) {
+awaitable<bool> TableKeeper::is_within_reach(TablePtr table, const PlacementTable& present) {
   std::vector<bool> is_silent;
   for (NodeIndex node = 0; node < table->nodes.size(); ++node)
     is_silent.push_back(table->is_out(node) || peers_.is_suspect(*table, node));
-  const auto may_hide_blocks = [&](const BucketRow& row) {
-    return std::cmp_greater_equal(std::ranges::count_if(row.listed(), [&](NodeIndex node) { return is_silent[node]; }),
-                                  row.min_copies());
+  const auto may_hide_blocks = [&](std::size_t bucket) {
+    const auto& row = table->rows[bucket];
+    const auto silent = std::ranges::count_if(row.listed(), [&](NodeIndex node) { return is_silent[node]; });
+    const auto out = std::ranges::count_if(row.listed(), [&](NodeIndex node) { return table->is_out(node); });
+    // Of two holders one is evicted. Waiting would show nothing more, and writes need the change.
+    if (silent == out && row.min_copies() >= present.rows[bucket].min_copies()) return false;
+    return std::cmp_greater_equal(silent, row.min_copies());
   };
-  if (std::ranges::any_of(table->rows, may_hide_blocks)) co_return false;
+  const auto buckets = std::views::iota(0UZ, table->rows.size());
+  if (std::ranges::any_of(buckets, may_hide_blocks)) co_return false;
   // This node may not have called the others lately.
   const auto ping = [&](std::size_t node) -> awaitable<Result<void>> {
     if (is_silent[node]) co_return Result<void>();
@@ -179,7 +186,7 @@ awaitable<bool> TableKeeper::is_within_reach(TablePtr table) {
     co_return Result<void>();
   };
   const auto pinged = co_await at_once(runtime_, is_silent.size(), kPingsAtOnce, ping);
-  co_return pinged.has_value() && std::ranges::none_of(table->rows, may_hide_blocks);
+  co_return pinged.has_value() && std::ranges::none_of(buckets, may_hide_blocks);
 }
 
 awaitable<Result<void>> TableKeeper::update(ArcPtr arc, TableId id, Led& led) {
@@ -204,7 +211,7 @@ awaitable<Result<void>> TableKeeper::update(ArcPtr arc, TableId id, Led& led) {
     // With a smaller quorum, nothing would show any more that the nodes which answer have all blocks. So fewer replicas
     // wait until a silent node has returned, or is out and needs no listing.
     if (const auto replicas = most_holders(next); wanted.replicas() < replicas) {
-      const bool may_lower = co_await is_within_reach(planned);
+      const bool may_lower = co_await is_within_reach(planned, next);
       keeps_replicas = !may_lower;
       wanted.set_replicas(static_cast<std::uint32_t>(replicas));
     }

@@ -46,7 +46,7 @@ class TableKeeper {
   awaitable<Result<void>> update(ArcPtr arc, TableId id, Led& led);
   awaitable<Result<PlacementTable>> first_table_of(ArcPtr arc, TableId id);
   /// Returns true if a node that answers has every block of each bucket, as far as the table can tell.
-  awaitable<bool> is_within_reach(TablePtr table);
+  awaitable<bool> is_within_reach(TablePtr table, const PlacementTable& present);
   void announce(const std::vector<TableId>& ids);
 
   Runtime& runtime_;

@@ -55,5 +55,26 @@ TEST(FailedDisk, WritersOfItsClassTurnToOtherNodesAtOnce) {
   EXPECT_LT(took, 2s);
 }
 
+TEST(FailedDisk, AClassOnTwoNodesGoesDownToOneReplicaOnceOneOfThemIsEvicted) {
+  auto options = BlockBed::defaults();
+  options.further_disks = 1;
+  BlockBed bed({}, options);
+  bed.ring.disk(0).set_state(further_disk(0), VolumeState::unmounted);
+  bed.wait(90s);
+  bed.configure([](wire::RingSettings& settings) {
+    extend_classes(*settings.mutable_classes(), 2);
+    settings.mutable_classes(1)->set_tag("ssd");
+  });
+  bed.wait(20s);
+  bed.ring.host(1).crash();
+  bed.wait(90s);
+  bed.configure([](wire::RingSettings& settings) { settings.mutable_classes(1)->set_replicas(1); });
+  bed.wait(20s);
+  const auto ino = Bed::make(bed.far, bed.dir, "fast", {.storage_class = 1});
+  const auto handle = Bed::open(bed.far, ino);
+  EXPECT_EQ(Bed::pwrite(bed.far, handle, std::string(100'000, 'x')), Errc::ok);
+  EXPECT_EQ(Bed::fsync(bed.far, handle, ino), Errc::ok);
+}
+
 }  // namespace
 }  // namespace chordfs
