@@ -1,5 +1,5 @@
 chordfs_library(chordfs_invalidator
-  SOURCES page_cache/invalidator.cc
+  SOURCES kernel/threads.cc page_cache/invalidator.cc
   DEPENDS chordfs_base)
 
 chordfs_library(chordfs_mount

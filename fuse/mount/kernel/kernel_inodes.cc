@@ -1,19 +1,10 @@
 #include "fuse/mount/kernel/kernel_inodes.h"
 
 #include <linux/fuse.h>
-#include <spdlog/spdlog.h>
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <boost/asio/bind_cancellation_slot.hpp>
-#include <boost/asio/co_spawn.hpp>
-#include <boost/asio/post.hpp>
-#include <boost/asio/use_awaitable.hpp>
-#include <csignal>
 #include <cstring>
-#include <optional>
-#include <system_error>
-#include <thread>
 
 #include "proto/base/at_end.h"
 #include "proto/wire/limits.h"
@@ -161,6 +152,11 @@ void KernelInodes::expire(const KnownName& place) {
   if (const auto found = names_.find(place); found != names_.end()) found->second.looked_up_at = Time::min();
 }
 
+bool KernelInodes::is_expired(const KnownName& place) const {
+  const auto found = names_.find(place);
+  return found != names_.end() && found->second.looked_up_at == Time::min();
+}
+
 void KernelInodes::put(Ino ino, KnownName place) {
   const auto at = names_.try_emplace(std::move(place)).first;
   const auto before = std::exchange(at->second, {ino, client_.runtime().now()}).ino;
@@ -291,37 +287,6 @@ awaitable<void> KernelInodes::let_go(std::vector<Ino> orphans) {
     query.mutable_get_inode()->set_open(true);
     std::ignore = co_await client_.query(client_.arc_of_ino(ino), std::move(query));
   }
-}
-
-static std::optional<std::thread> try_to_start(const std::function<void()>& work) {
-  try {
-    return std::thread(work);
-  } catch (const std::system_error&) {
-    return std::nullopt;
-  }
-}
-
-static awaitable<void> run_apart(Runtime& runtime, std::function<void()> work) {
-  constexpr Duration kStartAgainAfter = 100ms;
-  OneShot<Nothing> done;
-  const auto run = [&runtime, &done, &work] {
-    sigset_t all;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, nullptr);
-    work();
-    asio::post(runtime.executor(), [&done] { done.set({}); });
-  };
-  auto thread = try_to_start(run);
-  if (!thread) spdlog::warn("calls wait because the mount cannot start a thread: raise its limit of tasks or memory");
-  for (; !thread; thread = try_to_start(run)) co_await runtime.sleep(kStartAgainAfter);
-  co_await done.wait();
-  thread->join();
-}
-
-awaitable<void> apart(Runtime& runtime, std::function<void()> work) {
-  // Out of reach of cancellation, because the thread must always be joined.
-  co_await asio::co_spawn(runtime.executor(), run_apart(runtime, std::move(work)),
-                          asio::bind_cancellation_slot(asio::cancellation_slot(), asio::use_awaitable));
 }
 
 }  // namespace chordfs::mount

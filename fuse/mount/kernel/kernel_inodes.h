@@ -98,6 +98,7 @@ class KernelInodes {
   std::vector<std::pair<KnownName, Time>> names_of(Ino ino, std::size_t count) const;
   /// From now on the name counts as looked up long ago.
   void expire(const KnownName& place);
+  bool is_expired(const KnownName& place) const;
 
  private:
   awaitable<void> look_for_orphans();
@@ -144,9 +145,5 @@ class KernelInodes {
   Signal forgot_;
   TaskGroup tasks_;
 };
-
-/// Runs `work` on a thread of its own. Needed for calls in which the kernel waits for a lock: its holder may be waiting
-/// for an answer of this mount, which only the Runtime's thread can give.
-awaitable<void> apart(Runtime& runtime, std::function<void()> work);
 
 }  // namespace chordfs::mount

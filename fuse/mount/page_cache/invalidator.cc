@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "fuse/mount/kernel/threads.h"
 #include "proto/base/at_end.h"
 #include "proto/base/check.h"
 
@@ -339,10 +340,21 @@ std::shared_ptr<Invalidator::Job> Invalidator::enqueue(std::function<void()> wor
   {
     std::lock_guard lock(mutex_);
     jobs_.push_back(job);
-    if (idle_ < jobs_.size() && threads_.size() < kInvalidatorThreads) threads_.emplace_back([this] { run(); });
   }
+  if (!retry_) start_thread_if_needed();
   something_.notify_one();
   return job;
+}
+
+void Invalidator::start_thread_if_needed() {
+  const bool is_retry = std::exchange(retry_, std::nullopt).has_value();
+  const std::lock_guard lock(mutex_);
+  if (idle_ >= jobs_.size() || threads_.size() >= kInvalidatorThreads) return;
+  auto thread = try_to_start_thread([this] { run(); }, is_retry ? Attempt::repeated : Attempt::first);
+  // More jobs may have come meanwhile.
+  if (!thread || is_retry)
+    retry_ = runtime_.schedule(runtime_.now() + kStartThreadAgainAfter, [this] { start_thread_if_needed(); });
+  if (thread) threads_.push_back(*std::move(thread));
 }
 
 void Invalidator::run() {
@@ -380,6 +392,7 @@ awaitable<void> Invalidator::stop() {
     std::lock_guard lock(mutex_);
     if (std::exchange(ending_, true)) co_return;
   }
+  if (const auto retry = std::exchange(retry_, std::nullopt)) runtime_.cancel(*retry);
   something_.notify_all();
   while (ended_ < threads_.size()) co_await progress_.wait();
   for (auto& thread : threads_) thread.join();

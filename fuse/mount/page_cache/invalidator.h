@@ -189,6 +189,7 @@ class Invalidator {
   void begin_background_drop(Ino ino);
   void note_notification(Ino ino);
   std::shared_ptr<Job> enqueue(std::function<void()> work, std::function<void(Job&)> on_done = {});
+  void start_thread_if_needed();
   void run();
 
   Runtime& runtime_;
@@ -198,6 +199,7 @@ class Invalidator {
   std::uint64_t drops_begun_ = 0;
   Signal progress_;
   std::vector<std::thread> threads_;
+  std::optional<Runtime::TimerId> retry_;  ///< A thread could not be started.
   std::map<Ino, Background> later_;
   std::map<Ino, bool> watched_;
   std::map<Ino, std::map<std::uint64_t, std::shared_ptr<Job>>> raises_;  ///< By the size that they raise to.

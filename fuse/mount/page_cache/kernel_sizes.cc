@@ -13,6 +13,7 @@
 #include "fuse/mount/caller/rights.h"
 #include "fuse/mount/caller/system_call.h"
 #include "fuse/mount/kernel/attributes.h"
+#include "fuse/mount/kernel/threads.h"
 #include "proto/base/at_end.h"
 
 namespace chordfs::mount {

@@ -8,6 +8,7 @@
 
 #include "fuse/mount/caller/system_call.h"
 #include "fuse/mount/kernel/private_device.h"
+#include "fuse/mount/kernel/threads.h"
 #include "fuse/mount/kernel/whole_write.h"
 #include "fuse/mount/serve/operations.h"
 #include "fuse/mount/serve/work.h"

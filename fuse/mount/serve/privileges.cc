@@ -10,6 +10,7 @@
 #include "fuse/mount/kernel/attributes.h"
 #include "fuse/mount/kernel/owners.h"
 #include "fuse/mount/kernel/private_device.h"
+#include "fuse/mount/kernel/threads.h"
 #include "fuse/mount/serve/operations.h"
 
 namespace chordfs::mount {

@@ -20,6 +20,7 @@
 
 #include "fuse/mount/kernel/newer_protocol.h"
 #include "fuse/mount/kernel/private_device.h"
+#include "fuse/mount/kernel/threads.h"
 #include "proto/base/check.h"
 #include "proto/rpc/os/io_threads.h"
 
@@ -253,16 +254,8 @@ awaitable<int> Session::ended() {
 }
 
 awaitable<Unmounted> Session::unmount() {
-  {
-    SignalsBlocked blocked;
-    unmounter_ = std::thread([this] {
-      Detached done;
-      done.how = mount::unmount(path_, device_, done.reason);
-      asio::post(runtime_.executor(), [this, done] { unmounted_.set(done); });
-    });
-  }
-  auto done = co_await unmounted_.wait();
-  unmounter_.join();
+  Detached done;
+  co_await apart(runtime_, [&] { done.how = mount::unmount(path_, device_, done.reason); });
   gone_ = done.how != Unmounted::failed;
   if (done.how == Unmounted::detached)
     spdlog::warn("{} is in use ({}): it was detached, and programs that still use it get errors", path_, done.reason);

@@ -3,15 +3,13 @@
 //
 // Owner: serve(). mount(), then ready(); later stop(), after which it may be destroyed.
 // Thread: the Runtime's. A thread of its own would make each call wait for two threads to wake instead of one. The
-// Invalidator has some; one more lives while an unmount is under way, because the kernel asks us to write back first,
-// and tells the Runtime's thread of its end by a post. Errors: of mount() in a line for people; of the device in
-// ended().
+// Invalidator has some; one more lives while an unmount is under way, because the kernel asks us to write back first.
+// Errors: of mount() in a line for people; of the device in ended().
 
 #include <boost/asio/posix/stream_descriptor.hpp>
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "fuse/mount/caller/mappings.h"
@@ -83,11 +81,9 @@ class Session {
   std::optional<ProcessMappings> mappings_;
   fuse_session* session_ = nullptr;
   std::optional<asio::posix::stream_descriptor> requests_;  ///< The device, to wait for.
-  std::thread unmounter_;
-  bool gone_ = false;  ///< Out of the tree, as unmount() found or brought about.
+  bool gone_ = false;                                       ///< Out of the tree, as unmount() found or brought about.
   OneShot<Nothing> initialised_;
   OneShot<int> ended_;
-  OneShot<Detached> unmounted_;
 };
 
 }  // namespace chordfs::mount

@@ -1,6 +1,7 @@
 #include "fuse/mount/page_cache/invalidator.h"
 
 #include <gtest/gtest.h>
+#include <pthread.h>
 
 #include <atomic>
 #include <boost/asio/co_spawn.hpp>
@@ -124,6 +125,19 @@ TEST_F(InvalidatorTest, AllPagesOfOneFileGo) {
   drop(kFile);
   EXPECT_EQ(pages.of(kFile), Left());
   EXPECT_EQ(pages.of(kOther), Left({0, 1}));
+}
+
+TEST_F(InvalidatorTest, ADropWaitsWhileNoThreadCanBeStarted) {
+  pthread_attr_t usual, huge;
+  ASSERT_EQ(pthread_getattr_default_np(&usual), 0);
+  ASSERT_EQ(pthread_attr_init(&huge), 0);
+  ASSERT_EQ(pthread_attr_setstacksize(&huge, std::size_t{1} << 60), 0);
+  ASSERT_EQ(pthread_setattr_default_np(&huge), 0);
+  pages.fill(kFile, 0, 10);
+  drop_once([&] { pthread_setattr_default_np(&usual); });
+  EXPECT_EQ(pages.of(kFile), Left());
+  pthread_attr_destroy(&huge);
+  pthread_attr_destroy(&usual);
 }
 
 TEST_F(InvalidatorTest, ADropIsSkippedOnlyIfNoPageWasFilledSinceTheLastOne) {
