@@ -37,7 +37,8 @@ awaitable<void> MovedNames::stop() {
 bool MovedNames::may_have_moved(const wire::Attr& attr, Ino dir, const std::string& name, pid_t thread) {
   if (!inodes_.refers_to(attr.ino())) return false;
   const Name place{dir, name};
-  return inodes_.at(place) != attr.ino() || found_before(attr.ino(), place, thread).has_value();
+  return inodes_.at(place) != attr.ino() || inodes_.is_expired(place) ||
+         found_before(attr.ino(), place, thread).has_value();
 }
 
 awaitable<bool> MovedNames::is_hard_link(Ino ino, Name name, Name place, SystemCall call) {
@@ -59,7 +60,15 @@ awaitable<std::vector<std::pair<MovedNames::Name, Time>>> MovedNames::old_names(
   const auto now = files_.client().runtime().now();
   std::optional<SystemCall> call;
   std::vector<std::pair<Name, Time>> old;
-  for (auto& [name, looked_up_at] : inodes_.names_of(attr.ino(), kOtherNamesMax)) {
+  auto names = inodes_.names_of(attr.ino(), kOtherNamesMax);
+  if (names.size() == kOtherNamesMax) call = system_call_of(thread).value_or(SystemCall());
+  if (call && call->is_rename()) {
+    // The rename's source is among the last that were looked up.
+    names = inodes_.names_of(attr.ino(), SIZE_MAX);
+    std::ranges::partial_sort(names, names.begin() + kOtherNamesMax, std::greater(), &std::pair<Name, Time>::second);
+    names.resize(kOtherNamesMax);
+  }
+  for (auto& [name, looked_up_at] : names) {
     const bool changes_parent = is_directory && name.dir != place.dir;
     if (!changes_parent && now > looked_up_at + kRenameLookupsWithin) continue;
     if (has_hard_links(attr)) {
@@ -118,6 +127,8 @@ MovedNames::Answer MovedNames::guard_rename(Ino ino, const Name& place, pid_t th
 }
 
 awaitable<MovedNames::Answer> MovedNames::check(wire::Attr attr, Name place, pid_t thread) {
+  // The file had left this name, and has come back to it.
+  if (inodes_.at(place) == attr.ino() && inodes_.is_expired(place)) inodes_.removed(place);
   if (found_before(attr.ino(), place, thread)) {
     // An exchange with an absent target would end in ENOENT, although both names exist.
     if (is_exchanging(thread)) co_return Answer::other_entry;

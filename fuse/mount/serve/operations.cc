@@ -23,6 +23,8 @@ namespace chordfs::mount {
 /// confirmed without attributes, and the call fails when the kernel asks for these.
 void Operations::fail_lookup(Request& request, const KernelInodes::KnownName& name, const Error& error) {
   constexpr Duration kNextRequestWithin = 2s;
+  // The kernel drops its dentry, but keeps the inode if that is open or has another name.
+  if (error.code == Errc::not_found) inodes_.removed(name);
   if (errno_of(error.code) != EIO) return request.fail(error);
   const auto ino = inodes_.at(name);
   const auto generation = inodes_.directory_generation(ino);

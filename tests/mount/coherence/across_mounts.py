@@ -72,16 +72,38 @@ def claim(mount, jobs, barrier, results):
     results.put(claimed)
 
 
-def each_job_is_claimed_once(jobs=120):
+def each_job_is_claimed_once(jobs=200):
     os.mkdir(f"{ONE}/new")
     os.mkdir(f"{ONE}/cur")
+    # The later jobs are links of one file, like a mail with many recipients.
     for job in range(jobs):
-        os.mknod(f"{ONE}/new/{job}")
+        if job <= jobs // 2:
+            os.mknod(f"{ONE}/new/{job}")
+        else:
+            os.link(f"{ONE}/new/{jobs // 2}", f"{ONE}/new/{job}")
     barrier, results = multiprocessing.Barrier(2, timeout=300), multiprocessing.Queue()
     for mount in ONE, OTHER:
         multiprocessing.Process(target=claim, args=(mount, jobs, barrier, results)).start()
     claimed = sorted(results.get(timeout=600) + results.get(timeout=600))
     assert claimed == list(range(jobs)), f"{len(claimed)} claims for {jobs} jobs"
+
+
+def flip(mount):
+    balance = 0
+    for _ in range(150):
+        for source, target, step in ("x", "y", 1), ("y", "x", -1):
+            error = error_of(os.rename, f"{mount}/flip/{source}", f"{mount}/flip/{target}")
+            assert error in (0, errno.ENOENT), error
+            balance += step if error == 0 else 0
+    return balance
+
+
+def renames_of_a_hard_link_balance():
+    os.mkdir(f"{ONE}/flip")
+    os.mknod(f"{ONE}/flip/x")
+    os.link(f"{ONE}/flip/x", f"{ONE}/flip/kept")
+    balance = sum(results_of(flip, (ONE,), (OTHER,)))
+    assert balance == os.path.exists(f"{ONE}/flip/y"), f"{balance} more renames have succeeded one way than back"
 
 
 def keep_renaming(stop):
@@ -270,7 +292,7 @@ def exchanges_of_two_mounts_all_happen():
     exchange(f"{ONE}/left", f"{ONE}/left.link", 1)
 
 
-for check in (commits_in_wal_mode_stay, each_job_is_claimed_once, moved_directories_are_found,
+for check in (commits_in_wal_mode_stay, each_job_is_claimed_once, renames_of_a_hard_link_balance, moved_directories_are_found,
               handles_of_removed_inodes_are_stale, an_nfs_server_finds_a_removed_directory_stale,
               a_file_that_is_written_follows_another_mounts_chmod, the_end_of_a_file_that_is_written_follows_a_truncation,
               a_sticky_directory_protects_a_file_that_another_mount_has_just_made,
