@@ -163,7 +163,7 @@ awaitable<Result<PlacementTable>> TableKeeper::first_table_of(ArcPtr arc, TableI
 
 awaitable<bool> TableKeeper::is_within_reach(TablePtr table, const PlacementTable& present) {
   std::vector<bool> is_silent;
-  for (NodeIndex node = 0; node < table->nodes.size(); ++node)
+  for (const auto node : std::views::iota(NodeIndex{0}, static_cast<NodeIndex>(table->nodes.size())))
     is_silent.push_back(table->is_out(node) || peers_.is_suspect(*table, node));
   const auto may_hide_blocks = [&](std::size_t bucket) {
     const auto& row = table->rows[bucket];
