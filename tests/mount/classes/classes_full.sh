@@ -8,6 +8,8 @@
 . "$here/lib/classes_lib.sh"
 
 two_disks 256 1024 a b c
+# Blocks that move right after a snapshot may be freed only by the next sweep.
+host_options+=(--sweep-every 10)
 start_hosts a b c
 tag_disks a b c
 chordfs class create fast --disks ssd
@@ -107,7 +109,9 @@ mkdir "$m/small"
 chordfs class set /small small
 dd if="$work/contents" of="$m/small/removed" bs=1M count=1 conv=fsync status=none
 rm "$m/small/removed"
-for disk in "$d"/?.disk-*; do fallocate -l "$(($(df --output=avail -BM "$disk" | tr -dc 0-9) - 70))M" "$disk/filler"; done
+# The blocks that have moved away may still be leaving, and then the disk has less space than the filler is to spare.
+fills() { fallocate -l "$(($(df --output=avail -BM "$1" | tr -dc 0-9) - 70))M" "$1/filler" 2>/dev/null; }
+for disk in "$d"/?.disk-*; do wait_until "$disk takes a filler" 120 fills "$disk"; done
 may_lose m '/plain*'
 store plain-removed
 rm "$m/plain-removed"
