@@ -14,12 +14,9 @@ namespace {
 
 void add_arcs(ClassHealth& one, const Health& health, ClassNumber number) {
   auto can_lose = static_cast<int>(health.nodes.size()), survives = can_lose;
-  const auto wanted = health.wanted();
   for (const auto& whole : health.arcs) {
     const auto arc = whole.only(number);
-    const auto copies = arc.copies(wanted);
-    one.arcs_degraded += copies == ArcHealth::Copies::all ? 0 : 1;
-    one.is_unavailable = one.is_unavailable || copies == ArcHealth::Copies::no_majority;
+    one.arcs_degraded += arc.copies(health.wanted()) == ArcHealth::Copies::all ? 0 : 1;
     one.arcs_moving += arc.is_moving() ? 1 : 0;
     can_lose = std::min(can_lose, arc.tolerance());
     survives = std::min(survives, arc.margin_without({}));

@@ -21,7 +21,6 @@ struct ClassHealth {
   std::uint64_t stored_bytes = 0, misplaced_bytes = 0, unconverted_bytes = 0;
   std::size_t arcs_degraded = 0, arcs_moving = 0;
   int can_lose = 0, data_survives = 0;  ///< These are as in Health.
-  bool is_unavailable = false;          ///< Some arc's metadata, or its blocks of this class, cannot be read.
 
   bool lacks_nodes() const { return nodes < (layout.is_coded() ? layout.width() : replicas); }
   /// Returns true if all its blocks are where and as the class wants them.

@@ -45,10 +45,15 @@ std::string_view quorum_text(const Health& health) {
 }
 
 std::string unavailable_classes_text(const Health& health) {
-  if (health.classes.empty() || health.classes.front().is_unavailable) return {};
+  const auto is_unavailable = [&](ClassNumber number) {
+    return std::ranges::any_of(health.arcs, [&](const ArcHealth& arc) {
+      return arc.only(number).copies(health.wanted()) == ArcHealth::Copies::no_majority;
+    });
+  };
+  if (is_unavailable(kDefaultClass)) return {};
   std::vector<std::string> names;
-  for (const auto& one : health.classes)
-    if (one.has_data && one.is_unavailable) names.push_back(one.name);
+  for (ClassNumber number = 1; number < health.classes.size(); ++number)
+    if (health.classes[number].has_data && is_unavailable(number)) names.push_back(health.classes[number].name);
   return names.empty() ? "" : fmt::format("files of class {}", fmt::join(names, " and "));
 }
 
