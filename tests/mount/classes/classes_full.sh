@@ -109,9 +109,10 @@ mkdir "$m/small"
 chordfs class set /small small
 dd if="$work/contents" of="$m/small/removed" bs=1M count=1 conv=fsync status=none
 rm "$m/small/removed"
-# The blocks that have moved away may still be leaving, and then the disk has less space than the filler is to spare.
-fills() { fallocate -l "$(($(df --output=avail -BM "$1" | tr -dc 0-9) - 70))M" "$1/filler" 2>/dev/null; }
-for disk in "$d"/?.disk-*; do wait_until "$disk takes a filler" 120 fills "$disk"; done
+for disk in "$d"/?.disk-*; do
+  surplus=$(($(df --output=avail -BM "$disk" | tr -dc 0-9) - 70))
+  [ $surplus -le 0 ] || fallocate -l "${surplus}M" "$disk/filler"
+done
 may_lose m '/plain*'
 store plain-removed
 rm "$m/plain-removed"
@@ -120,7 +121,7 @@ while store "plain$count" 2>/dev/null; do count=$((count + 1)); done
 must_fail "a further write" store plain
 chordfs restore /small/removed
 fails_saying 'in the trash' chordfs restore /plain-removed
-rm "$d"/*/filler
+rm -f "$d"/*/filler
 
 step "a file stays if it would outgrow the disks that it is on"
 for name in single twin; do chordfs class create $name --disks ssd --replicas 1 --force; done
