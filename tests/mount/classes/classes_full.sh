@@ -8,8 +8,6 @@
 . "$here/lib/classes_lib.sh"
 
 two_disks 256 1024 a b c
-# Blocks that move right after a snapshot may be freed only by the next sweep.
-host_options+=(--sweep-every 10)
 start_hosts a b c
 tag_disks a b c
 chordfs class create fast --disks ssd
@@ -109,6 +107,7 @@ mkdir "$m/small"
 chordfs class set /small small
 dd if="$work/contents" of="$m/small/removed" bs=1M count=1 conv=fsync status=none
 rm "$m/small/removed"
+# The removed large file had the default class, so it may have taken most of an ssd.
 for disk in "$d"/?.disk-*; do
   surplus=$(($(df --output=avail -BM "$disk" | tr -dc 0-9) - 70))
   [ $surplus -le 0 ] || fallocate -l "${surplus}M" "$disk/filler"
