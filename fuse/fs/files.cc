@@ -12,7 +12,6 @@
 #include "proto/base/at_once.h"
 #include "proto/base/reached.h"
 #include "proto/state/defects.h"
-#include "proto/wire/map_pages.h"
 #include "proto/wire/posix/inode_flags.h"
 
 namespace chordfs::fs {
@@ -411,28 +410,16 @@ awaitable<Result<void>> Files::take_write(Handle handle, std::uint64_t offset, B
   co_return done;
 }
 
-awaitable<Result<RangeSet>> Files::holes_in(Ino ino, RangeSet::Range range) {
-  RangeSet holes;
-  holes.add(range);
-  for (MapPages pages(ino, {range.from, range.to}); pages.has_next();) {
-    CO_TRY(const auto page, co_await core_.metadata.ask(ino, pages.next()));
-    pages.advance(page);
-    if (page.has_inline()) holes.remove({0, page.inode().inline_data().size()});
-    for (const auto& extent : page.extents()) holes.remove({extent.offset(), extent.offset() + extent.length()});
-    for (const auto& reserved : page.inode().attr().preallocated()) holes.remove({reserved.from(), reserved.to()});
-  }
-  co_return holes;
-}
-
 awaitable<Result<void>> Files::write_back_over_quota(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes pages,
                                                      CallNumber call, const PageChanges* changes, Error refusal) {
   const RangeSet::Range all{offset, offset + pages.size()};
   const auto changed = changes != nullptr ? changes->ranges : std::vector(1, all);
-  const auto holes = co_await holes_in(file->inode->ino, all);
+  const auto holes = co_await quotas_.read_holes(file->inode->ino, all);
   // Its generation is unknown, so the pages are not written whole.
   PageChanges uncharged;
   if (holes)
-    for (const auto& range : changed) std::ranges::copy(holes->without(range), std::back_inserter(uncharged.ranges));
+    for (const auto& range : changed)
+      std::ranges::copy(holes->ranges.without(range), std::back_inserter(uncharged.ranges));
   const bool is_complete = uncharged.ranges == changed;
   // This comes first, because the next worker would take a repeated call for done.
   if (!is_complete) core_.errors.record(*file->inode, refusal);

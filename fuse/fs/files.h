@@ -85,8 +85,6 @@ class Files {
   /// The kernel writes many pages back in one request. This takes those changes that need no quota, and loses the rest.
   awaitable<Result<void>> write_back_over_quota(std::shared_ptr<OpenFile> file, std::uint64_t offset, Bytes pages,
                                                 CallNumber call, const PageChanges* changes, Error refusal);
-  /// Returns the bytes of the range that are neither committed nor preallocated.
-  awaitable<Result<RangeSet>> holes_in(Ino ino, RangeSet::Range range);
   Result<void> note_nfs_holder(OpenFile& file);
   void update_memo(OpenFile& file);
   awaitable<Result<void>> end_repeated_write(Handle handle, CallNumber call, Source source);

@@ -105,27 +105,35 @@ std::uint64_t added_at_most(const InodeState& file, const Replacement& change) {
   return within + beyond;
 }
 
+awaitable<Result<Quotas::Holes>> Quotas::read_holes(Ino ino, RangeSet::Range range) {
+  Holes holes;
+  holes.ranges.add(range);
+  MapPages pages(ino, {range.from, range.to});
+  do {
+    CO_TRY(const auto page, co_await core_.metadata.ask(ino, pages.next()));
+    pages.advance(page);
+    holes.attr = page.inode().attr();
+    core_.attrs.update(holes.attr);
+    if (page.has_inline()) {
+      holes.inline_bytes = page.inode().inline_data().size();
+      holes.ranges.remove({0, *holes.inline_bytes});
+    }
+    for (const auto& extent : page.extents()) holes.ranges.remove({extent.offset(), extent.offset() + extent.length()});
+  } while (pages.has_next());
+  for (const auto& reserved : holes.attr.preallocated()) holes.ranges.remove({reserved.from(), reserved.to()});
+  co_return holes;
+}
+
 awaitable<Result<std::uint64_t>> Quotas::added_by(std::shared_ptr<InodeState> file, Replacement change) {
   CO_TRY_VOID(co_await writes_.commit(file));
+  CO_TRY(const auto holes, co_await read_holes(file->ino, change.range));
   const auto [begin, end] = change.range;
-  wire::Attr attr;
-  std::uint64_t before = 0, after = 0;
-  MapPages pages(file->ino, {begin, end});
-  do {
-    const auto from = pages.offset();
-    CO_TRY(const auto page, co_await core_.metadata.ask(file->ino, pages.next()));
-    pages.advance(page);
-    attr = page.inode().attr();
-    core_.attrs.update(attr);
-    if (page.has_inline()) {
-      const std::uint64_t held = page.inode().inline_data().size();
-      before += not_preallocated(attr, from, std::min(end, held));
-      if (pays_for_gap(*file, change)) after += not_preallocated(attr, held, from);
-    }
-    for (const auto& extent : page.extents())
-      before += not_preallocated(attr, extent.offset(), extent.offset() + extent.length());
-  } while (pages.has_next());
-  for (const auto& [from, to] : change.filled) after += not_preallocated(attr, from, to);
+  auto before = not_preallocated(holes.attr, begin, end);
+  for (const auto& [from, to] : holes.ranges.all()) before -= to - from;
+  std::uint64_t after = 0;
+  if (holes.inline_bytes && pays_for_gap(*file, change))
+    after = not_preallocated(holes.attr, *holes.inline_bytes, begin);
+  for (const auto& [from, to] : change.filled) after += not_preallocated(holes.attr, from, to);
   co_return after - std::min(after, before);
 }
 

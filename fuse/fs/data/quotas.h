@@ -57,6 +57,12 @@ class Quotas {
     Ino file_ = 0;
   };
 
+  struct Holes {
+    RangeSet ranges;  ///< These bytes are neither committed nor preallocated.
+    wire::Attr attr;
+    std::optional<std::uint64_t> inline_bytes;  ///< This is set if the inode holds the file's data.
+  };
+
   Quotas(Core& core, WriteBehind& writes) : core_(core), writes_(writes) {}
 
   /// Opens the accounts of an earlier process again, so that its grants are returned.
@@ -71,6 +77,8 @@ class Quotas {
   awaitable<Result<Charge>> charge_change(std::shared_ptr<InodeState> file, Replacement change);
   /// Commits the file, and returns exactly what the change would add to its usage.
   awaitable<Result<std::uint64_t>> added_by(std::shared_ptr<InodeState> file, Replacement change);
+  /// Reads from the arc which bytes of the range do not count yet.
+  awaitable<Result<Holes>> read_holes(Ino ino, RangeSet::Range range);
   /// For a copy that replaces `range` of the file with `data` and with holes between.
   awaitable<Result<Charge>> charge_copy(std::shared_ptr<InodeState> file, RangeSet::Range range, RangeSet data);
   /// The inode, and all below it, will lie in `to`. `from`: where it lies; 0: it may count nowhere yet.
