@@ -92,8 +92,6 @@ struct MigrationHooks {
   std::function<awaitable<Result<void>>(ClassNumber)> before_copy = {};
   std::function<void(std::uint64_t bytes)> moved = {};
 };
-/// So many bytes of a file lie in blocks of each storage class.
-using BytesByClass = std::array<std::uint64_t, kClassesMax>;
 
 struct Usage {
   std::uint64_t bytes_total = 0, bytes_free = 0, inodes = 0;

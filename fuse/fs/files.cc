@@ -363,16 +363,13 @@ awaitable<Result<T>> Files::durably(Handle handle, CallNumber call, awaitable<Re
   co_return done;
 }
 
-awaitable<Result<void>> Files::sync_if_nfs(Handle handle, CallNumber call, awaitable<Result<void>> change) {
+template <class T>
+awaitable<Result<T>> Files::sync_if_nfs(Handle handle, CallNumber call, awaitable<Result<T>> change) {
   if (!is_of_nfs_server(handle)) return change;
   return durably(handle, call, std::move(change));
 }
-
-awaitable<Result<std::uint64_t>> Files::sync_if_nfs(Handle handle, CallNumber call,
-                                                    awaitable<Result<std::uint64_t>> change) {
-  if (!is_of_nfs_server(handle)) return change;
-  return durably(handle, call, std::move(change));
-}
+template awaitable<Result<void>> Files::sync_if_nfs(Handle, CallNumber, awaitable<Result<void>>);
+template awaitable<Result<std::uint64_t>> Files::sync_if_nfs(Handle, CallNumber, awaitable<Result<std::uint64_t>>);
 
 awaitable<Result<void>> Files::write(Handle handle, std::uint64_t offset, Bytes bytes, CallNumber call, Source source,
                                      const PageChanges* changes) {

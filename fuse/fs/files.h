@@ -53,8 +53,8 @@ class Files {
   awaitable<Result<std::uint64_t>> copy(Handle from, std::uint64_t from_offset, Handle to, std::uint64_t to_offset,
                                         std::uint64_t length, CallNumber call);
   /// Runs an allocation or a copy, or repeats its answer. For an NFS server's handle it then makes that durable.
-  awaitable<Result<void>> sync_if_nfs(Handle handle, CallNumber call, awaitable<Result<void>> change);
-  awaitable<Result<std::uint64_t>> sync_if_nfs(Handle handle, CallNumber call, awaitable<Result<std::uint64_t>> change);
+  template <class T>
+  awaitable<Result<T>> sync_if_nfs(Handle handle, CallNumber call, awaitable<Result<T>> change);
   awaitable<void> release(Handle handle);
   /// Commits what is unsent and closes every handle. In an outage it tries until that time.
   /// Fails if dirty data of any of the files could not be committed.

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include <array>
 #include <bitset>
 #include <compare>
 #include <cstdint>
@@ -16,6 +17,7 @@ namespace chordfs {
 using ClassNumber = std::uint32_t;
 inline constexpr ClassNumber kDefaultClass = 0, kClassesMax = 16;
 using ClassSet = std::bitset<kClassesMax>;
+using BytesByClass = std::array<std::uint64_t, kClassesMax>;
 
 class TableId {
  public:

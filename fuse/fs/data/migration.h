@@ -19,6 +19,7 @@ class Migration {
 
   /// Succeeds only once the file's map has been seen without a block of another class.
   awaitable<Result<void>> migrate(Ino ino, MigrationHooks hooks);
+  /// Reads the map, because the inode does not tell the blocks of the default class from data in its records.
   awaitable<Result<BytesByClass>> count(Ino ino);
 
  private:

@@ -121,8 +121,8 @@ wire::Extent clipped(wire::Extent extent, std::uint64_t from, std::uint64_t to) 
   return extent;
 }
 
-ClassBytes bytes_by_class(const wire::Inode& inode) {
-  ClassBytes bytes{};
+BytesByClass bytes_by_class(const wire::Inode& inode) {
+  BytesByClass bytes{};
   const auto& attr = inode.attr();
   auto rest = attr.allocated();
   for (ClassNumber number = 1; number < kClassesMax && std::cmp_less_equal(number, inode.class_bytes_size()); ++number)

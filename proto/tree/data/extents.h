@@ -38,8 +38,7 @@ void scan_loose(const Records& records, std::uint64_t ino, std::uint64_t from, s
 wire::Extent clipped(wire::Extent extent, std::uint64_t from, std::uint64_t to);
 
 /// Returns the file's allocated bytes by storage class. Those in its records count for the file's own class.
-using ClassBytes = std::array<std::uint64_t, kClassesMax>;
-ClassBytes bytes_by_class(const wire::Inode& inode);
+BytesByClass bytes_by_class(const wire::Inode& inode);
 
 class ExtentMap {
  public:

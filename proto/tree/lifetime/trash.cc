@@ -93,8 +93,8 @@ std::vector<ClassNumber> possible_lists(const wire::Inode& inode) {
 
 /// A version that had a name stays only while a snapshot needs it, or until the leader has found that none does. It is
 /// taken to share all its bytes with the file of today.
-ClassBytes held_by_snapshots(State& state, const wire::Inode& inode, const ClassBytes& bytes) {
-  ClassBytes held{};
+BytesByClass held_by_snapshots(State& state, const wire::Inode& inode, const BytesByClass& bytes) {
+  BytesByClass held{};
   if (!supports(state.level(), feature::kHeldTrash) || held == bytes || inode.born_after() >= state.last_cut())
     return held;
   const auto key = inode_key(inode.attr().ino());
