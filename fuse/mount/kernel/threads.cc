@@ -6,9 +6,10 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_awaitable.hpp>
-#include <csignal>
 #include <system_error>
 #include <utility>
+
+#include "proto/rpc/os/io_threads.h"
 
 namespace chordfs::mount {
 
@@ -16,9 +17,6 @@ namespace {
 awaitable<void> run_apart(Runtime& runtime, std::function<void()> work) {
   const OneShot<Nothing> done;
   const auto run = [&runtime, &done, &work] {
-    sigset_t all;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, nullptr);
     work();
     asio::post(runtime.executor(), [&done] { done.set({}); });
   };
@@ -30,6 +28,7 @@ awaitable<void> run_apart(Runtime& runtime, std::function<void()> work) {
 }  // namespace
 
 std::optional<std::thread> try_to_start_thread(const std::function<void()>& work, Attempt attempt) {
+  const SignalsBlocked blocked;
   try {
     return std::thread(work);
   } catch (const std::system_error& error) {

@@ -16,6 +16,7 @@ inline constexpr Duration kStartThreadAgainAfter = 100ms;
 
 /// Only the failure of a first attempt is logged.
 enum class Attempt : std::uint8_t { first, repeated };
+/// The thread has all signals blocked from its start.
 std::optional<std::thread> try_to_start_thread(const std::function<void()>& work, Attempt attempt);
 
 /// Runs `work` on a thread of its own. Needed for calls in which the kernel waits for a lock: its holder may be waiting

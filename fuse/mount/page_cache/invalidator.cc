@@ -358,9 +358,6 @@ void Invalidator::start_thread_if_needed() {
 }
 
 void Invalidator::run() {
-  sigset_t all;
-  sigfillset(&all);
-  pthread_sigmask(SIG_SETMASK, &all, nullptr);
   kernel_.begin_thread();
   const auto thread = thread_in_proc();
   std::unique_lock lock(mutex_);
