@@ -5,6 +5,8 @@
 
 #include <algorithm>
 #include <cstring>
+#include <functional>
+#include <span>
 
 #include "proto/base/at_end.h"
 #include "proto/wire/limits.h"
@@ -145,6 +147,17 @@ std::vector<std::pair<KernelInodes::KnownName, Time>> KernelInodes::names_of(Ino
   for (auto one = by_inode_.lower_bound({ino, nullptr});
        one != by_inode_.end() && one->first == ino && names.size() < count; ++one)
     names.emplace_back(*one->second, names_.at(*one->second).looked_up_at);
+  return names;
+}
+
+std::vector<std::pair<KernelInodes::KnownName, Time>> KernelInodes::latest_names_of(Ino ino, std::size_t count) const {
+  std::vector<std::pair<Time, const KnownName*>> all;
+  for (auto one = by_inode_.lower_bound({ino, nullptr}); one != by_inode_.end() && one->first == ino; ++one)
+    all.emplace_back(names_.at(*one->second).looked_up_at, one->second);
+  const auto latest = std::span(all).first(std::min(count, all.size()));
+  std::ranges::partial_sort(all, all.begin() + std::ssize(latest), std::greater());
+  std::vector<std::pair<KnownName, Time>> names;
+  for (const auto& [looked_up_at, name] : latest) names.emplace_back(*name, looked_up_at);
   return names;
 }
 

@@ -96,6 +96,8 @@ class KernelInodes {
   Ino at(const KnownName& place) const;
   /// Returns up to `count` names of the inode, each with the time of its last lookup.
   std::vector<std::pair<KnownName, Time>> names_of(Ino ino, std::size_t count) const;
+  /// Returns those that were looked up last. This takes time for each name of the inode.
+  std::vector<std::pair<KnownName, Time>> latest_names_of(Ino ino, std::size_t count) const;
   /// From now on the name counts as looked up long ago.
   void expire(const KnownName& place);
   bool is_expired(const KnownName& place) const;

@@ -58,22 +58,18 @@ awaitable<std::vector<std::pair<MovedNames::Name, Time>>> MovedNames::old_names(
                                                                                 const Name& place, pid_t thread) {
   const bool is_directory = attr.type() == wire::FILE_DIRECTORY;
   const auto now = files_.client().runtime().now();
-  std::optional<SystemCall> call;
   std::vector<std::pair<Name, Time>> old;
   auto names = inodes_.names_of(attr.ino(), kOtherNamesMax);
-  if (names.size() == kOtherNamesMax) call = system_call_of(thread).value_or(SystemCall());
-  if (call && call->is_rename()) {
-    // The rename's source is among the last that were looked up.
-    names = inodes_.names_of(attr.ino(), SIZE_MAX);
-    std::ranges::partial_sort(names, names.begin() + kOtherNamesMax, std::greater(), &std::pair<Name, Time>::second);
-    names.resize(kOtherNamesMax);
-  }
+  const bool may_have_more = names.size() == kOtherNamesMax;
+  const auto call =
+      has_hard_links(attr) || may_have_more ? system_call_of(thread).value_or(SystemCall()) : SystemCall();
+  // The rename's source is among the last that were looked up.
+  if (may_have_more && call.is_rename()) names = inodes_.latest_names_of(attr.ino(), kOtherNamesMax);
   for (auto& [name, looked_up_at] : names) {
     const bool changes_parent = is_directory && name.dir != place.dir;
     if (!changes_parent && now > looked_up_at + kRenameLookupsWithin) continue;
     if (has_hard_links(attr)) {
-      if (!call) call = system_call_of(thread).value_or(SystemCall());
-      if (co_await is_hard_link(attr.ino(), name, place, *call)) continue;
+      if (co_await is_hard_link(attr.ino(), name, place, call)) continue;
     }
     old.emplace_back(std::move(name), looked_up_at);
   }
