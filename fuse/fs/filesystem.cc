@@ -51,10 +51,8 @@ class FileSystem::Impl {
   awaitable<Result<T>> if_writable(std::array<Ino, 2> inodes, awaitable<Result<T>> change) {
     const fs::ChangesInProgress::Change counted(core.changes);
     // Each reply says whether the ring has quotas or mirrors, and a restarted worker may have had none yet.
-    if (core.memos.generation() > 0 && !has_had_reply) {
+    if (core.memos.generation() > 0 && !core.client.has_heard_from_leader())
       CO_TRY_VOID(co_await core.client.level_of(core.client.arc_of_ino(inodes[0])));
-      has_had_reply = true;
-    }
     if (core.ancestors.may_be_read_only())
       for (const auto ino : inodes) CO_TRY_VOID(co_await core.ancestors.check_writable(ino));
     co_return co_await std::move(change);
@@ -67,7 +65,6 @@ class FileSystem::Impl {
   }
 
   Result<void> final_flush;
-  bool has_had_reply = false;
   fs::Memos no_memos;
   fs::Core core;
   fs::WriteBehind writes{core};
