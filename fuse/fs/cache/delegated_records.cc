@@ -36,6 +36,11 @@ wire::QueryAnswer look_up_entry(const MemoryRecords& records, const wire::Lookup
 
 // ---- Adding ----
 
+void DelegatedRecords::note_granted_level(ArcNumber arc, std::uint32_t level) {
+  arcs_[arc].has_old_leader = level == 0;
+  client_.note_level(arc, level);
+}
+
 void DelegatedRecords::add_directory(const wire::Inode& directory, const std::vector<wire::DirEntry>& entries,
                                      std::uint64_t lease) {
   if (!tree_) tree_.emplace(client_.arcs());
@@ -56,7 +61,9 @@ void DelegatedRecords::add_directory(const wire::Inode& directory, const std::ve
 
 void DelegatedRecords::follow_level(ArcNumber number) {
   auto& arc = arcs_.at(number);
-  const auto level = client_.known_level(number);
+  // The highest level that an old leader knows makes the records refuse nothing too early.
+  constexpr std::uint32_t kUntoldLevelMax = 8;
+  const auto level = std::max(client_.known_level(number), arc.has_old_leader ? kUntoldLevelMax : 0);
   if (std::exchange(arc.level, level) == level && !arc.records.map().empty()) return;
   auto settings = tree::load_settings(arc.records);
   settings.set_level(level);

@@ -30,8 +30,9 @@ class DelegatedRecords {
   DelegatedRecords(Client& client, std::size_t bytes_max, std::function<bool(Ino)> is_open)
       : client_(client), bytes_max_(bytes_max), is_open_(std::move(is_open)) {}
 
+  /// Call this with each grant, before its directories are added. Nodes before version 0.5 tell the level 0.
+  void note_granted_level(ArcNumber arc, std::uint32_t level);
   /// Adds a directory whose delegation was just granted. `lease` is the stamp of the lease that came with the grant.
-  /// The client must know the arc's level.
   void add_directory(const wire::Inode& directory, const std::vector<wire::DirEntry>& entries, std::uint64_t lease);
   /// Adds a file of a delegated directory. The caller has made sure that this mount has not changed it since it was
   /// read.
@@ -113,6 +114,7 @@ class DelegatedRecords {
     MemoryRecords records;
     std::uint64_t lease = 0;
     std::uint32_t level = 0;
+    bool has_old_leader = false;  ///< The last grant has told no level.
   };
   struct Directory {
     std::uint64_t session = 0, written_as = 0;  ///< These two identify the delegation.

@@ -39,12 +39,6 @@ bool changes_attributes(const wire::Step& step) {
   return (step.has_set_attr() && !step.set_attr().has_flags()) || step.has_set_xattr() || step.has_remove_xattr();
 }
 
-/// Nodes before version 0.5 tell no level. The highest that they know makes the records refuse nothing too early.
-void note_level_of_grant(Client& client, ArcNumber arc, const wire::Answer& grant) {
-  constexpr std::uint32_t kUntoldLevelMax = 8;
-  client.note_level(arc, grant.level() != 0 ? grant.level() : kUntoldLevelMax);
-}
-
 awaitable<bool> is_unsupported(Client& client, Ino dir, Feature needed, Error refusal) {
   const auto error = co_await client.explain_refusal(client.arc_of_ino(dir), needed, std::move(refusal));
   co_return error.code == Errc::not_supported;
@@ -81,7 +75,7 @@ awaitable<void> Delegations::acquire_new(Ino dir) {
   const auto* attr = answer && answer->error() == 0 ? attr_in(*answer, dir) : nullptr;
   if (attr != nullptr && !answers_.forgotten_since(dir, asked) && attr->writer() == client_.last_session()) {
     *inode.mutable_attr() = *attr;
-    note_level_of_grant(client_, client_.arc_of_ino(dir), *answer);
+    records_.note_granted_level(client_.arc_of_ino(dir), answer->level());
     records_.add_directory(inode, {}, answer->lease());
     co_return;
   }
@@ -240,7 +234,7 @@ awaitable<void> Delegations::request(std::vector<Ino> dirs, std::uint32_t entrie
                                   : co_await is_unsupported(client_, first, feature::kAnyDelegation, answer.error());
   if (is_old_ring) old_ring_until_ = client_.runtime().now() + kUpgradeCheckEvery;
   if (!answer) co_return;
-  if (!answer->attrs().empty()) note_level_of_grant(client_, arc, *answer);
+  if (!answer->attrs().empty()) records_.note_granted_level(arc, answer->level());
   DelegatedRecords::Dropped unused;
   auto& pages = *answer->mutable_pages();
   for (const auto& attr : answer->attrs()) {

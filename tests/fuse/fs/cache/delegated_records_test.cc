@@ -116,14 +116,21 @@ TEST_F(DelegatedRecordsTest, AGrantTellsTheLevelOfTheArc) {
 class DelegatedRecordsOfOldArc : public DelegatedRecordsTest {
  protected:
   DelegatedRecordsOfOldArc() { first_level = feature::kDelegations.first_level; }
-};
-
-TEST_F(DelegatedRecordsOfOldArc, GetAFeatureOnlyWhenTheArcHasIt) {
-  const auto has_birth_time = [this](const std::string& name) {
+  bool has_birth_time(const std::string& name) {
     last = plan_make(partitions, {top, name}, new_inode(wire::FILE_REGULAR), false);
     const auto answer = records.apply(last).value();
     return std::ranges::any_of(answer.attrs(), [](const wire::Attr& attr) { return attr.born() != 0; });
-  };
+  }
+};
+
+TEST_F(DelegatedRecordsOfOldArc, GuessTheLevelOnlyUntilALeaderTellsIt) {
+  records.note_granted_level(kArc, 0);
+  EXPECT_TRUE(has_birth_time("guessed"));
+  records.note_granted_level(kArc, first_level);
+  EXPECT_FALSE(has_birth_time("told"));
+}
+
+TEST_F(DelegatedRecordsOfOldArc, GetAFeatureOnlyWhenTheArcHasIt) {
   EXPECT_FALSE(has_birth_time("before"));
   ASSERT_TRUE(world.run(client.level_of(kArc)));
   EXPECT_TRUE(has_birth_time("after"));
