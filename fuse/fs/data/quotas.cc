@@ -105,8 +105,8 @@ std::uint64_t added_at_most(const InodeState& file, const Replacement& change) {
   return within + beyond;
 }
 
-awaitable<Result<Quotas::Holes>> Quotas::read_holes(Ino ino, RangeSet::Range range) {
-  Holes holes;
+awaitable<Result<Quotas::MapHoles>> Quotas::read_holes(Ino ino, RangeSet::Range range) {
+  MapHoles holes;
   holes.ranges.add(range);
   MapPages pages(ino, {range.from, range.to});
   do {

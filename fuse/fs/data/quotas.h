@@ -57,7 +57,7 @@ class Quotas {
     Ino file_ = 0;
   };
 
-  struct Holes {
+  struct MapHoles {
     RangeSet ranges;  ///< These bytes are neither committed nor preallocated.
     wire::Attr attr;
     std::optional<std::uint64_t> inline_bytes;  ///< This is set if the inode holds the file's data.
@@ -78,7 +78,7 @@ class Quotas {
   /// Commits the file, and returns exactly what the change would add to its usage.
   awaitable<Result<std::uint64_t>> added_by(std::shared_ptr<InodeState> file, Replacement change);
   /// Reads from the arc which bytes of the range do not count yet.
-  awaitable<Result<Holes>> read_holes(Ino ino, RangeSet::Range range);
+  awaitable<Result<MapHoles>> read_holes(Ino ino, RangeSet::Range range);
   /// For a copy that replaces `range` of the file with `data` and with holes between.
   awaitable<Result<Charge>> charge_copy(std::shared_ptr<InodeState> file, RangeSet::Range range, RangeSet data);
   /// The inode, and all below it, will lie in `to`. `from`: where it lies; 0: it may count nowhere yet.
