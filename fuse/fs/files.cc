@@ -175,7 +175,7 @@ awaitable<Result<Opened>> Files::open(Ino ino, CallNumber call, Access access) {
   if (core_.client.leases() && !core_.client.is_session_sure() && !std::exchange(is_confirming_session_, true))
     core_.tasks.spawn("confirm the session", confirm_session());
   core_.lookups.opened(ino);
-  if (core_.delegations.lacks_inline_data(ino)) co_await core_.delegations.before_open(ino);
+  if (core_.delegations.lacks_inline_data(ino)) co_await core_.delegations.acquirer().before_open(ino);
   co_await read_ahead_.before_open(ino);
   CO_TRY(auto answer, co_await core_.metadata.get_inode(ino, GetInode::opens));
   const auto attr = answer.inode().attr();

@@ -94,7 +94,7 @@ Client& FileSystem::client() {
 }
 
 void FileSystem::own_directories() {
-  impl_->core.delegations.enable();
+  impl_->core.delegations.acquirer().enable();
 }
 
 void FileSystem::defragment_on_read() {

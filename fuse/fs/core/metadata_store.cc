@@ -94,7 +94,7 @@ awaitable<Result<wire::Answer>> MetadataStore::change_once(const wire::Transacti
   // The arc does not recall a lease for a change by the mount that holds it. An answer that is on its way meanwhile may
   // show the state before the change or after it, so it is not kept.
   const Answers::OwnChange changing(answers_, transaction);
-  Delegations::ArcChange at_arcs(delegations_);
+  DelegationAcquirer::ArcChange at_arcs(delegations_.acquirer());
   if (delegations_.is_enabled())
     if (auto local = co_await delegations_.apply(transaction, purpose, at_arcs)) co_return *std::move(local);
   if (purpose.pending) co_await purpose.pending->wait();

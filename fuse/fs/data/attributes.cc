@@ -335,7 +335,7 @@ void cut(wire::QueryAnswer& answer, int wanted) {
 awaitable<Result<std::vector<DirectoryEntry>>> Attributes::read_directory(Ino dir, std::uint64_t cookie,
                                                                           std::size_t entries_max, bool plus) {
   if (cookie == 0) {
-    co_await core_.delegations.before_listing(dir);
+    co_await core_.delegations.acquirer().before_listing(dir);
     co_await read_ahead_.before_listing(dir);
   }
   const auto names_max = std::min(kNamesPerListingPageMax,

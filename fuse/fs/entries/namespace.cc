@@ -236,7 +236,7 @@ ArcNumber Namespace::arc_for(const EntryPlace& place, wire::FileType type) {
   const auto* tree = tree_sizes_.find(place.dir);
   bool leaves = tree != nullptr && **tree >= kTreeInodesMax && has_paid_for_departure(place.dir);
   REACHED_IF(leaves, "large tree continues in another arc");
-  if (!leaves && (place.dir == kRootIno || !core_.delegations.is_likely_held(place.dir))) {
+  if (!leaves && (place.dir == kRootIno || !core_.delegations.acquirer().is_likely_held(place.dir))) {
     const auto parent = core_.answers.about(place.dir);
     const bool many = parent && parent->inode().attr().nlink() > kTogetherMax;
     leaves = place.dir == kRootIno || many || key().top() % kLeavesOneIn == 0;
@@ -268,7 +268,7 @@ void Namespace::count_in_tree(Ino dir, Ino made, wire::FileType type) {
 awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inode inode, Make how, CallNumber call) {
   const auto type = inode.attr().type();
   const bool opens = how == Make::opens;
-  co_await core_.delegations.acquire_new(place.dir);
+  co_await core_.delegations.acquirer().acquire_new(place.dir);
   for (int attempt = 0; attempt < kPlansMax; ++attempt) {
     const auto ino = core_.client.new_ino(arc_for(place, type));
     inode.mutable_attr()->set_ino(ino);
@@ -284,7 +284,7 @@ awaitable<Result<wire::Attr>> Namespace::make_inode(EntryPlace place, wire::Inod
     if (const auto* made = attr_in(*answer, ino)) {
       const auto attr = *made;
       *inode.mutable_attr() = attr;
-      if (type == wire::FILE_DIRECTORY) core_.delegations.note_new_directory(std::move(inode));
+      if (type == wire::FILE_DIRECTORY) core_.delegations.acquirer().note_new_directory(std::move(inode));
       co_return attr;
     }
     auto attr = co_await core_.metadata.get_attr(ino);

@@ -27,9 +27,6 @@ constexpr Duration kNothingFor = 30s;
 constexpr Duration kActiveFor = 1s;
 constexpr Duration kIdleCheckEvery = 1s;
 
-/// An arc that takes longer for a speculative grant does not delay the unmount further.
-constexpr Duration kGrantWaitMax = 1s;
-
 /// Programs take locks between hosts by making a name. O_EXCL cannot be the sign of that, because git, tar and rsync
 /// use it for every file.
 bool may_take_lock(const wire::Step& step) {
@@ -59,17 +56,24 @@ Delegations::Delegations(const Parts& parts)
                 .revoked = [this](ArcNumber arc) { release_arc(arc); },
                 .no_room = [this] { suspend(); },
                 .last_call = [this] { before_batch_(); },
-                .blocks_failed = [this](Ino file) { release_file(file); }}) {}
+                .blocks_failed = [this](Ino file) { release_file(file); }}),
+      acquirer_({client_, tasks_, records_, answers_, inodes_, session_, metadata_, journal_, policy_},
+                {.revalidate = [this](ArcNumber arc) { return revalidate(arc); },
+                 .loaded =
+                     [this](DelegatedRecords::Dropped unused) {
+                       release(std::move(unused));
+                       release_excess();
+                     }}) {}
 
 void Delegations::start() {
-  if (enabled_) tasks_.spawn("return idle delegations", return_idle());
+  if (is_enabled()) tasks_.spawn("return idle delegations", return_idle());
 }
 
 awaitable<void> Delegations::return_idle() {
   for (;;) {
     co_await client_.runtime().sleep(kIdleCheckEvery);
     release(records_.drop_unused(client_.runtime().now() - kReturnAfter));
-    if (records_.empty()) local_in_a_row_ = 0;
+    if (records_.empty()) acquirer_.end_run();
   }
 }
 
@@ -90,28 +94,22 @@ awaitable<Result<void>> Delegations::inherited_committed(CallNumber call) {
   co_return errors_.check_inherited();
 }
 
-Delegations::ArcChange::~ArcChange() {
-  for (const auto& ino : inos_) delegations_.changing_.erase(ino);
-  if (!inos_.empty()) delegations_.changed_.notify_all();
-}
-
 awaitable<std::optional<Result<wire::Answer>>> Delegations::apply(const wire::Transaction& transaction, Purpose purpose,
-                                                                  ArcChange& change) {
-  if (!enabled_) co_return std::nullopt;
+                                                                  DelegationAcquirer::ArcChange& change) {
+  if (!is_enabled()) co_return std::nullopt;
   do {
     if (auto answer = co_await apply_locally(transaction, purpose)) co_return answer;
     CO_TRY_VOID(co_await release_touched(transaction));
     // Another program's call may have acquired a delegation meanwhile.
-  } while (is_acquiring(transaction) || !records_.touched_by(transaction).empty());
-  for (const auto& part : transaction.parts())
-    for (const auto& step : part.steps()) change.inos_.push_back(changing_.insert(changed_inode(step)));
+  } while (acquirer_.is_acquiring(transaction) || !records_.touched_by(transaction).empty());
+  change.begin(transaction);
   co_return std::nullopt;
 }
 
 void Delegations::note_answer(const wire::Transaction& transaction, const Result<wire::Answer>& answer) {
-  if (!enabled_) return;
+  if (!is_enabled()) return;
   const auto& steps = transaction.parts(0).steps();
-  if (std::ranges::any_of(steps, [](const auto& step) { return directory_of(step) != 0; })) local_in_a_row_ = 0;
+  if (std::ranges::any_of(steps, [](const auto& step) { return directory_of(step) != 0; })) acquirer_.end_run();
   // The transaction may still be applied, behind the back of a record that is loaded meanwhile. Only the next log entry
   // of this session rules that out, as the next grant is one.
   if (answer.code() == Errc::unavailable || answer.code() == Errc::timed_out)
@@ -122,16 +120,9 @@ void Delegations::note_answer(const wire::Transaction& transaction, const Result
       policy_.note_synchronous(attr.ino());
 }
 
-bool Delegations::is_acquiring(const wire::Transaction& transaction) const {
-  for (const auto& part : transaction.parts())
-    for (const auto& step : part.steps())
-      if (acquiring_.contains(changed_inode(step))) return true;
-  return false;
-}
-
 awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const wire::Transaction& wanted,
                                                                           Purpose purpose) {
-  while (is_acquiring(wanted)) co_await changed_.wait();
+  while (acquirer_.is_acquiring(wanted)) co_await acquirer_.wait_for_change();
   if (records_.empty() || !is_alone(wanted)) co_return std::nullopt;
   const auto arc = wanted.parts(0).arc();
   if (records_.has_lapsed(arc)) co_await revalidate(arc);
@@ -158,7 +149,7 @@ awaitable<std::optional<Result<wire::Answer>>> Delegations::apply_locally(const 
   if (code == Errc::ok) {
     REACHED("change enters the journal");
     answers_.changed(wanted);
-    ++local_in_a_row_;
+    acquirer_.note_local_change();
     const bool is_awaited = !leased || write_through;
     const auto settle = [&] {
       errors_.note_new_change();
@@ -301,14 +292,13 @@ void Delegations::revalidate_later(ArcNumber arc) {
 }
 
 void Delegations::suspend() {
-  suspended_until_ = client_.runtime().now() + kNothingFor;
+  acquirer_.suspend_for(kNothingFor);
   release(records_.drop_all());
 }
 
 awaitable<Result<void>> Delegations::flush_for_unmount(Time until) {
   // A grant that is still on its way is returned with the others.
-  while (is_acquiring_ahead_)
-    if (!co_await changed_.wait_for(client_.runtime(), kGrantWaitMax)) break;
+  co_await acquirer_.wait_for_background();
   release(records_.drop_all());
   while (!co_await journal_.flush(journal_.dirty_arcs())) {
     const auto left = journal_.dirty_changes();
@@ -373,7 +363,7 @@ awaitable<void> Delegations::end_forgotten(const wire::Transaction& transaction)
       const auto dir = directory_of(step);
       if (dir == 0 || records_.holds(dir)) continue;
       const auto attr = co_await metadata_.get_attr(dir);
-      if (!attr || attr->writer() != client_.last_session() || records_.holds(dir) || acquiring_.contains(dir))
+      if (!attr || attr->writer() != client_.last_session() || records_.holds(dir) || acquirer_.is_acquiring(dir))
         continue;
       answers_.forget(dir);
       journal_.add(transaction_of(client_, dir, end_of_writing(dir, attr->writer(), attr->written_as())));

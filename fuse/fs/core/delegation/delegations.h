@@ -1,11 +1,10 @@
 #pragma once
-// Delegations acquires and returns directory delegations, as NFSv4 has them. While this mount holds one, it applies
-// changes of the directory to its own copy of the records (cache/delegated_records.h), and the Journal writes them
-// back.
+// Delegations uses and returns directory delegations, as NFSv4 has them; its DelegationAcquirer requests them. While
+// this mount holds one, it applies changes of the directory to its own copy of the records (cache/delegated_records.h),
+// and the Journal writes them back.
 //
-// A mount acquires the delegation of a directory in which it keeps changing things (policy.h). It returns it when the
-// arc recalls it, when a transaction on the directory needs an inode that no delegation covers, or after kReturnAfter
-// without use.
+// It returns a delegation when the arc recalls it, when a transaction on the directory needs an inode that no
+// delegation covers, or after kReturnAfter without use.
 //
 // Owner: Core. Thread: the Runtime's. Errors: those of Client and Journal.
 
@@ -20,13 +19,12 @@
 #include "fuse/fs/cache/delegated_records.h"
 #include "fuse/fs/cache/kernel_cache.h"
 #include "fuse/fs/core/abandoned_calls.h"
+#include "fuse/fs/core/delegation/acquirer.h"
 #include "fuse/fs/core/delegation/journal.h"
 #include "fuse/fs/core/delegation/policy.h"
 #include "fuse/fs/core/mount_session.h"
 
 namespace chordfs::fs {
-
-class MetadataStore;
 
 /// An idle delegation would make other mounts wait for a machine that may have gone to sleep.
 inline constexpr Duration kReturnAfter = 10s;
@@ -51,9 +49,8 @@ class Delegations {
   };
   explicit Delegations(const Parts& parts);
 
-  /// Without this call the mount acquires no delegation, and every change waits for its arc (-o dirsync).
-  void enable() { enabled_ = true; }
-  bool is_enabled() const { return enabled_; }
+  DelegationAcquirer& acquirer() { return acquirer_; }
+  bool is_enabled() const { return acquirer_.is_enabled(); }
   /// Begins to return idle delegations.
   void start();
   /// Takes over the journal of a crashed process. That process's delegations are not taken over.
@@ -62,23 +59,9 @@ class Delegations {
   void forget_all();
 
   bool holds(Ino dir) const { return records_.holds(dir); }
-  /// Returns true if this mount holds the directory's delegation, or will request it with its next change there.
-  bool is_likely_held(Ino dir) { return holds(dir) || (is_on_a_run() && may_acquire() && policy_.may_speculate(dir)); }
   std::optional<std::uint64_t> base_version(Ino ino) const { return records_.base_version(ino); }
   /// Returns true if a commit of this file would be applied locally.
   bool covers_contents(Ino file) const { return records_.has_contents(file) && records_.is_leased(file); }
-  /// Keeps the record of a directory that this mount has just made, for a later acquire_new().
-  void note_new_directory(wire::Inode directory);
-  /// Tries to get the delegation of such a directory, before the first entry is made in it. Rings of every level since
-  /// 6 grant this.
-  awaitable<void> acquire_new(Ino dir);
-  /// A program that lists a directory in the middle of many changes is walking a tree, so this requests the
-  /// subdirectories. The grant also brings the attributes that the listing needs. Those of the next directories are
-  /// requested in the background, while the program works on this one.
-  awaitable<void> before_listing(Ino dir);
-  /// A program that opens one small file of a delegated directory after another gets their data by the page. Reads and
-  /// writes of these files are then local.
-  awaitable<void> before_open(Ino file);
   bool lacks_inline_data(Ino file) const { return records_.lacks_inline_data(file); }
   /// Another mount needs this inode. Returns true if the journal must be flushed before the recall is answered.
   bool recall(Ino ino);
@@ -114,30 +97,17 @@ class Delegations {
 
   // ---- For the MetadataStore ----
 
-  /// While this object lives, a transaction is in flight to the arcs, and no delegation is acquired for its inodes.
-  class ArcChange {
-   public:
-    explicit ArcChange(Delegations& delegations) : delegations_(delegations) {}
-    ~ArcChange();
-    ArcChange(const ArcChange&) = delete;
-
-   private:
-    friend class Delegations;
-    Delegations& delegations_;
-    std::vector<std::multiset<Ino>::iterator> inos_;
-  };
-
   /// Returns false if prepare() has nothing to do.
-  bool is_in_use() const { return enabled_ || has_forgotten_; }
+  bool is_in_use() const { return is_enabled() || has_forgotten_; }
   /// Acquires the delegations that would let the transaction be applied locally, and ends those that would block it.
   awaitable<void> prepare(const wire::Transaction& transaction) {
-    if (enabled_) co_await acquire_for(transaction);
+    if (is_enabled()) co_await acquirer_.acquire_for(transaction);
     if (has_forgotten_) co_await end_forgotten(transaction);
   }
   /// Applies the transaction locally if delegations cover all of it. Otherwise this returns the delegations that it
   /// touches, flushes the journal and returns nothing; the caller then sends it to the arcs.
   awaitable<std::optional<Result<wire::Answer>>> apply(const wire::Transaction& transaction, Purpose purpose,
-                                                       ArcChange& change);
+                                                       DelegationAcquirer::ArcChange& change);
   /// Call this with the arcs' answer to a transaction that was not applied locally.
   void note_answer(const wire::Transaction& transaction, const Result<wire::Answer>& answer);
   /// Answers the query from the local records. Returns nothing if no delegation covers it.
@@ -146,59 +116,6 @@ class Delegations {
   bool tells_of_change_since(const wire::QueryAnswer& answer, Journal::Position sent) const;
 
  private:
-  static constexpr std::size_t kDirectoriesMax = 1000;
-
-  /// While this object lives, delegations of these inodes are being acquired, and other calls on them wait.
-  class Acquiring {
-   public:
-    Acquiring(Delegations& delegations, std::vector<Ino> inos) : delegations_(delegations), inos_(std::move(inos)) {
-      delegations_.acquiring_.insert(inos_.begin(), inos_.end());
-    }
-    ~Acquiring() {
-      for (auto ino : inos_) delegations_.acquiring_.erase(delegations_.acquiring_.find(ino));
-      delegations_.changed_.notify_all();
-    }
-    Acquiring(const Acquiring&) = delete;
-
-   private:
-    Delegations& delegations_;
-    const std::vector<Ino> inos_;
-  };
-  /// Records that were read after this moment are outdated if this mount has changed their inode since.
-  struct ReadStart {
-    Answers::Asked asked = 0;
-    Journal::Position sent = 0;
-  };
-
-  // These are in acquiring.cc.
-  awaitable<void> acquire_for(const wire::Transaction& wanted);
-  /// Makes an inode that the transaction changes locally available, if that is worthwhile.
-  awaitable<void> acquire_inode(Ino ino, bool by_name);
-  /// Counts a change, and requests the delegation when the policy says so. `siblings` are requested speculatively.
-  awaitable<void> acquire(Ino dir, bool more_expected, std::vector<Ino> siblings = {});
-  /// Requests the first directory if it has no more than `entries_max` entries, and the others speculatively: only if
-  /// they are small and no other mount uses them. With 0 all are speculative.
-  awaitable<void> request(std::vector<Ino> dirs, std::uint32_t entries_max);
-  /// Requests those of the directories speculatively that are worth it. All are in one arc.
-  awaitable<void> guess(std::vector<Ino> dirs);
-  awaitable<void> acquire_ahead(std::vector<Ino> dirs);
-  awaitable<std::vector<Ino>> siblings_of(wire::Attr dir);
-  bool is_worth_a_guess(Ino dir);
-  std::size_t guesses_earned() const;
-  /// Reads the rest of a directory that was granted. Returns false if the delegation cannot be used.
-  awaitable<bool> install(wire::Attr granted, std::optional<wire::DelegatedPage> page, std::uint64_t lease,
-                          ReadStart start);
-  /// Loads the page that begins with this file. `read` says what the page is to contain.
-  awaitable<void> load_file(wire::Attr file, wire::ReadDelegated read);
-  awaitable<std::optional<wire::DelegatedPage>> read_page(Ino dir, wire::ReadDelegated read);
-  /// `wanted` is added even if it is open.
-  void add_files(const wire::DelegatedPage& page, ReadStart start, Ino wanted);
-  ReadStart begin_read(Ino dir) const { return {answers_.asking(), journal_.sent(client_.arc_of_ino(dir))}; }
-  bool may_acquire() const;
-  /// Returns true if programs have just worked through a delegated directory, and are likely to go on with another.
-  bool is_on_a_run() const { return local_in_a_row_ >= DelegationPolicy::kChangesToPayOff; }
-
-  bool is_acquiring(const wire::Transaction& transaction) const;
   awaitable<std::optional<Result<wire::Answer>>> apply_locally(const wire::Transaction& wanted, Purpose purpose);
   /// Waits until the arc has the change, and withdraws it if its program stops waiting first.
   awaitable<Result<void>> committed(const wire::Part& change, Journal::Position position, const Purpose& purpose);
@@ -241,23 +158,14 @@ class Delegations {
   MountSession& session_;
   MetadataStore& metadata_;
 
-  bool enabled_ = false;
   bool has_forgotten_ = false;  ///< Arcs may record delegations of this session that this process does not know.
-  Time suspended_until_{};
-  Lru<Ino, wire::Inode> new_directories_{kDirectoriesMax};
-  Time old_ring_until_{};       ///< The ring delegates only new directories, but it may be upgraded meanwhile.
   Time kernel_caches_until_{};  ///< Until then the kernel may cache a file that was dropped without its directory.
   DelegationPolicy policy_;
-  Ino last_opened_in_ = 0;            ///< A file without its inline data was last opened in this directory.
-  std::uint64_t local_in_a_row_ = 0;  ///< So many changes were applied locally since the last synchronous one.
-  bool is_acquiring_ahead_ = false;
-  std::multiset<Ino> acquiring_;
-  std::multiset<Ino> changing_;  ///< Transactions on these inodes are in flight to the arcs.
-  Signal changed_;               ///< This is notified when an inode leaves one of the two sets.
   std::map<ArcNumber, Semaphore> revalidating_;
   std::set<ArcNumber> revalidating_later_;
   std::function<void()> before_batch_ = [] {};
   Journal journal_;
+  DelegationAcquirer acquirer_;
 };
 
 }  // namespace chordfs::fs

@@ -1,9 +1,9 @@
-// This part of Delegations acquires them, and loads the records that they cover.
+#include "fuse/fs/core/delegation/acquirer.h"
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
 
-#include "fuse/fs/core/delegation/delegations.h"
 #include "fuse/fs/core/metadata_store.h"
 #include "fuse/fs/core/transactions.h"
 #include "proto/base/at_end.h"
@@ -29,6 +29,8 @@ TUNABLE(std::uint32_t, kFilesAtOnce, 256, 2);
 /// A page with contents has so many entries at most, which is 512 KiB of inline data.
 TUNABLE(std::uint32_t, kContentsAtOnce, 128, 2);
 constexpr Duration kUpgradeCheckEvery = 1min;
+/// An arc that takes longer for a speculative grant does not delay the unmount further.
+constexpr Duration kGrantWaitMax = 1s;
 
 bool changes_name_of_inode(const wire::Step& step) {
   return step.has_link() || step.has_unlink() || step.has_moved();
@@ -46,15 +48,49 @@ awaitable<bool> is_unsupported(Client& client, Ino dir, Feature needed, Error re
 
 }  // namespace
 
+DelegationAcquirer::DelegationAcquirer(const Parts& parts, Hooks hooks)
+    : client_(parts.client),
+      tasks_(parts.tasks),
+      records_(parts.records),
+      answers_(parts.answers),
+      inodes_(parts.inodes),
+      session_(parts.session),
+      metadata_(parts.metadata),
+      journal_(parts.journal),
+      policy_(parts.policy),
+      hooks_(std::move(hooks)) {}
+
+awaitable<void> DelegationAcquirer::wait_for_background() {
+  while (is_acquiring_ahead_)
+    if (!co_await changed_.wait_for(client_.runtime(), kGrantWaitMax)) break;
+}
+
+bool DelegationAcquirer::is_acquiring(const wire::Transaction& transaction) const {
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps())
+      if (acquiring_.contains(changed_inode(step))) return true;
+  return false;
+}
+
+void DelegationAcquirer::ArcChange::begin(const wire::Transaction& transaction) {
+  for (const auto& part : transaction.parts())
+    for (const auto& step : part.steps()) inos_.push_back(acquirer_.changing_.insert(changed_inode(step)));
+}
+
+DelegationAcquirer::ArcChange::~ArcChange() {
+  for (const auto& ino : inos_) acquirer_.changing_.erase(ino);
+  if (!inos_.empty()) acquirer_.changed_.notify_all();
+}
+
 // ---- New directories ----
 
-void Delegations::note_new_directory(wire::Inode directory) {
+void DelegationAcquirer::note_new_directory(wire::Inode directory) {
   const auto ino = directory.attr().ino();
   if (enabled_ && !records_.holds(ino) && tree::may_be_delegated(directory.attr(), 0))
     new_directories_.put(ino, std::move(directory));
 }
 
-awaitable<void> Delegations::acquire_new(Ino dir) {
+awaitable<void> DelegationAcquirer::acquire_new(Ino dir) {
   while (acquiring_.contains(dir)) co_await changed_.wait();
   auto* made = new_directories_.find(dir);
   // Its record would lack what an arc is just changing.
@@ -62,14 +98,14 @@ awaitable<void> Delegations::acquire_new(Ino dir) {
   auto inode = std::move(*made);
   new_directories_.erase(dir);
   const Acquiring acquiring(*this, {dir});
-  co_await revalidate(client_.arc_of_ino(dir));
+  co_await hooks_.revalidate(client_.arc_of_ino(dir));
   wire::Step step;
   step.mutable_own()->set_dir(dir);
   step.mutable_own()->set_version(inode.attr().version());
   const auto asked = answers_.asking();
   const auto answer = co_await client_.transact(transaction_of(client_, dir, std::move(step)), 0);
   if (!answer && co_await is_unsupported(client_, dir, feature::kDelegations, answer.error())) {
-    suspended_until_ = client_.runtime().now() + kUpgradeCheckEvery;
+    suspend_for(kUpgradeCheckEvery);
     co_return;
   }
   const auto* attr = answer && answer->error() == 0 ? attr_in(*answer, dir) : nullptr;
@@ -85,11 +121,11 @@ awaitable<void> Delegations::acquire_new(Ino dir) {
 
 // ---- Any directory ----
 
-bool Delegations::may_acquire() const {
+bool DelegationAcquirer::may_acquire() const {
   return client_.leases() && client_.runtime().now() >= std::max(suspended_until_, old_ring_until_);
 }
 
-awaitable<void> Delegations::acquire_for(const wire::Transaction& wanted) {
+awaitable<void> DelegationAcquirer::acquire_for(const wire::Transaction& wanted) {
   if (!is_alone(wanted) || !may_acquire()) co_return;
   const auto& steps = wanted.parts(0).steps();
   // Without its other directory, a rename would end the delegation that this mount has.
@@ -108,7 +144,7 @@ awaitable<void> Delegations::acquire_for(const wire::Transaction& wanted) {
       co_await acquire_inode(changed_inode(step), changes_name_of_inode(step));
 }
 
-awaitable<void> Delegations::acquire_inode(Ino ino, bool by_name) {
+awaitable<void> DelegationAcquirer::acquire_inode(Ino ino, bool by_name) {
   // The kernel has just looked the inode up. If the answer is not cached, other mounts are probably changing it.
   const auto cached = answers_.about(ino);
   if (!cached && !by_name) co_return;
@@ -132,7 +168,7 @@ awaitable<void> Delegations::acquire_inode(Ino ino, bool by_name) {
   co_await acquire(ino, true, std::move(siblings));
 }
 
-awaitable<void> Delegations::acquire(Ino dir, bool more_expected, std::vector<Ino> siblings) {
+awaitable<void> DelegationAcquirer::acquire(Ino dir, bool more_expected, std::vector<Ino> siblings) {
   while (acquiring_.contains(dir)) co_await changed_.wait();
   if (holds(dir) || !may_acquire()) co_return;
   const auto cached = answers_.about(dir);
@@ -152,16 +188,16 @@ awaitable<void> Delegations::acquire(Ino dir, bool more_expected, std::vector<In
   if (!holds(dir)) policy_.note_refused(dir);
 }
 
-bool Delegations::is_worth_a_guess(Ino dir) {
+bool DelegationAcquirer::is_worth_a_guess(Ino dir) {
   return !holds(dir) && !acquiring_.contains(dir) && !changing_.contains(dir) && !journal_.is_dirty(dir) &&
          policy_.may_guess(dir);
 }
 
-std::size_t Delegations::guesses_earned() const {
+std::size_t DelegationAcquirer::guesses_earned() const {
   return std::min<std::uint64_t>(local_in_a_row_ / kChangesPerGuess, kSiblingsMax);
 }
 
-awaitable<std::vector<Ino>> Delegations::siblings_of(wire::Attr dir) {
+awaitable<std::vector<Ino>> DelegationAcquirer::siblings_of(wire::Attr dir) {
   const auto parent = dir.parent();
   const auto arc = client_.arc_of_ino(dir.ino());
   std::vector<Ino> siblings;
@@ -179,7 +215,7 @@ awaitable<std::vector<Ino>> Delegations::siblings_of(wire::Attr dir) {
   co_return siblings;
 }
 
-awaitable<void> Delegations::before_listing(Ino dir) {
+awaitable<void> DelegationAcquirer::before_listing(Ino dir) {
   if (!holds(dir) || !is_on_a_run() || !may_acquire()) co_return;
   const auto below = records_.subdirectories(dir, 0, guesses_earned());
   while (std::ranges::any_of(below, [this](Ino one) { return acquiring_.contains(one); })) co_await changed_.wait();
@@ -191,7 +227,7 @@ awaitable<void> Delegations::before_listing(Ino dir) {
   tasks_.spawn("acquire delegations ahead", acquire_ahead(std::move(next)));
 }
 
-awaitable<void> Delegations::acquire_ahead(std::vector<Ino> dirs) {
+awaitable<void> DelegationAcquirer::acquire_ahead(std::vector<Ino> dirs) {
   const AtEnd ended([this] {
     is_acquiring_ahead_ = false;
     changed_.notify_all();
@@ -199,21 +235,21 @@ awaitable<void> Delegations::acquire_ahead(std::vector<Ino> dirs) {
   co_await guess(std::move(dirs));
 }
 
-awaitable<void> Delegations::guess(std::vector<Ino> dirs) {
+awaitable<void> DelegationAcquirer::guess(std::vector<Ino> dirs) {
   std::erase_if(dirs, [this](Ino one) { return !is_worth_a_guess(one); });
   if (!dirs.empty() && may_acquire()) co_await request(std::move(dirs), 0);
 }
 
-awaitable<void> Delegations::request(std::vector<Ino> dirs, std::uint32_t entries_max) {
+awaitable<void> DelegationAcquirer::request(std::vector<Ino> dirs, std::uint32_t entries_max) {
   const Ino needed = entries_max == 0 ? 0 : dirs.front();
   const auto first = dirs.front();
   const auto arc = client_.arc_of_ino(first);
   const Acquiring acquiring(*this, dirs);
   // The pages would lack what the arc is just changing there for this mount.
   while (changing_.contains(first)) co_await changed_.wait();
-  co_await revalidate(arc);
+  co_await hooks_.revalidate(arc);
   // Changes under an earlier delegation of the directory would be refused under the new one.
-  if ((journal_.is_dirty(first) || journal_.has_inherited()) && !co_await flush(first)) co_return;
+  if ((journal_.is_dirty(first) || journal_.has_inherited()) && !co_await journal_.flush({arc})) co_return;
   wire::Transaction transaction;
   auto& part = *transaction.add_parts();
   part.set_arc(arc);
@@ -247,12 +283,11 @@ awaitable<void> Delegations::request(std::vector<Ino> dirs, std::uint32_t entrie
   }
   for (const auto dir : dirs)
     if (dir != needed && !holds(dir)) policy_.note_guess_refused(dir);
-  release(std::move(unused));
-  release_excess();
+  hooks_.loaded(std::move(unused));
 }
 
-awaitable<bool> Delegations::install(wire::Attr granted, std::optional<wire::DelegatedPage> page, std::uint64_t lease,
-                                     ReadStart start) {
+awaitable<bool> DelegationAcquirer::install(wire::Attr granted, std::optional<wire::DelegatedPage> page,
+                                            std::uint64_t lease, ReadStart start) {
   const auto dir = granted.ino();
   wire::ReadDelegated read;
   read.set_entries_max(kDirEntriesPerPageMax);
@@ -277,7 +312,7 @@ awaitable<bool> Delegations::install(wire::Attr granted, std::optional<wire::Del
 
 // ---- Files ----
 
-awaitable<std::optional<wire::DelegatedPage>> Delegations::read_page(Ino dir, wire::ReadDelegated read) {
+awaitable<std::optional<wire::DelegatedPage>> DelegationAcquirer::read_page(Ino dir, wire::ReadDelegated read) {
   wire::Query query;
   read.add_dirs(dir);
   *query.mutable_read_delegated() = std::move(read);
@@ -287,7 +322,7 @@ awaitable<std::optional<wire::DelegatedPage>> Delegations::read_page(Ino dir, wi
   co_return std::move(*answer->mutable_pages(0));
 }
 
-awaitable<void> Delegations::before_open(Ino file) {
+awaitable<void> DelegationAcquirer::before_open(Ino file) {
   const auto known = answers_.about(file);
   if (!known || !records_.lacks_inline_data(file)) co_return;
   const auto& attr = known->inode().attr();
@@ -299,19 +334,19 @@ awaitable<void> Delegations::before_open(Ino file) {
   co_await load_file(attr, std::move(read));
 }
 
-awaitable<void> Delegations::load_file(wire::Attr file, wire::ReadDelegated read) {
+awaitable<void> DelegationAcquirer::load_file(wire::Attr file, wire::ReadDelegated read) {
   const auto dir = file.parent();
-  if (journal_.is_dirty(file.ino()) && !co_await flush(dir)) co_return;
+  if (journal_.is_dirty(file.ino()) && !co_await journal_.flush({client_.arc_of_ino(dir)})) co_return;
   read.set_from(file.name_hash());
   const auto start = begin_read(dir);
   const auto page = co_await read_page(dir, std::move(read));
   if (!page || !holds(dir) || records_.delegation_of(dir).written_as() != page->directory().attr().written_as())
     co_return;
   add_files(*page, start, file.ino());
-  release_excess();
+  hooks_.loaded({});
 }
 
-void Delegations::add_files(const wire::DelegatedPage& page, ReadStart start, Ino wanted) {
+void DelegationAcquirer::add_files(const wire::DelegatedPage& page, ReadStart start, Ino wanted) {
   for (const auto& file : page.files()) {
     const auto ino = file.inode().attr().ino();
     const bool is_news = !records_.has(ino) || (records_.lacks_inline_data(ino) && !file.inline_data_omitted());
