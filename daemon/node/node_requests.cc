@@ -388,7 +388,7 @@ awaitable<Result<wire::Status>> Node::status(wire::StatusRequest request) {
   *status.mutable_lookups() = to_wire(ring_->lookups());
   if (request.fingers()) add_fingers(*ring_, status);
   status.set_stalled_milliseconds(wire::milliseconds_of(arcs_->offline_for()));
-  CO_TRY(auto space, transport_.is_offline() ? arcs_->disk_space() : co_await blocks_->disks().space());
+  const auto space = blocks_->disks().last_space();
   status.set_disk_total(space.total);
   status.set_disk_free(space.free);
   status.set_disk_used(space.used);

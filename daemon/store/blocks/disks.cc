@@ -431,12 +431,17 @@ TagSpaces Disks::tag_spaces() const {
 }
 
 awaitable<Result<DiskSpace>> Disks::space() {
-  CO_TRY(const auto records, co_await first().space());
+  CO_TRY_VOID(co_await first().space());
+  co_return last_space();
+}
+
+DiskSpace Disks::last_space() const {
+  const auto& records = first().last_space();
   auto sum = space_for({});
   sum.used = records.used;
   for (const auto* disk : all()) sum.used += disk->is_readable() ? disk->stored().bytes : 0;
   sum.room = sum.free > 0 ? Room::blocks : std::max(records.room, Room::copies);
-  co_return sum;
+  return sum;
 }
 
 std::string_view Disks::state_of(const BlockDisk& disk) const {

@@ -111,6 +111,8 @@ class Disks {
   TagSpaces tag_spaces() const;
   /// Looks at the first disk, and adds what was last seen of the others.
   awaitable<Result<DiskSpace>> space();
+  /// Returns the same without waiting for a disk.
+  DiskSpace last_space() const;
   void add_status(wire::BlockStatus& status) const;
 
  private:

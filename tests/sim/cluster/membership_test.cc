@@ -340,6 +340,10 @@ TEST(FirstDisk, WhoseReadsHangWithdrawsItsNode) {
   const auto node = bed.order[2];
   auto& latency = bed.ring.disk(node).options().latency;
   const auto usual = std::exchange(latency.read, 200s);
+  wire::Request status;
+  status.mutable_status();
+  const auto reply = bed.call(node, status);
+  EXPECT_TRUE(reply && reply->header.status().disk_total() > 0) << "the status does not wait for the disk";
   bed.wait(50s);
   EXPECT_TRUE(bed.health().nodes.at(node).stalled_for);
   latency.read = usual;
