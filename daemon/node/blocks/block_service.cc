@@ -274,7 +274,8 @@ std::set<std::string> BlockService::tags_in_use() const {
 awaitable<void> BlockService::say_farewell() {
   state_ = wire::Roster::FORGOTTEN;
   roster_.hurry();
-  for (const auto until = runtime_.now() + kFarewellWait; options_.is_upgraded && runtime_.now() < until;) {
+  const bool has_roster = options_.is_upgraded && roster_.known().number() != 0;
+  for (const auto until = runtime_.now() + kFarewellWait; has_roster && runtime_.now() < until;) {
     const auto* listed = find_in_roster(roster_.known(), options_.self.node());
     if (listed != nullptr && listed->state() == state_) break;
     co_await runtime_.sleep(kLookAtRosterEvery);
