@@ -67,7 +67,8 @@ struct Lookup::State {
   bool guess_wrong = false;              // It has answered, and is not the owner.
   std::optional<std::vector<Position>> found = {};
   Endpoint found_at = {};
-  std::vector<Error> refusals = {};  // Of the caller's key.
+  std::size_t refusals = 0;  // Of the caller's key.
+  Error first_refusal = {};
   int asking = 0;
   int telling = 0;
   std::optional<Candidates::Candidate> awaited = {};  // Asked last, and not yet silent for long.
@@ -175,8 +176,7 @@ awaitable<Result<std::vector<Position>>> Lookup::run() {
   state->teach_cache();
   if (state->found) co_return *state->found;
   // A few refusals prove nothing: nodes of another ring may have taken over those addresses.
-  if (ended.code == Errc::unavailable && 2 * state->refusals.size() > state->hops.size())
-    co_return state->refusals.front();
+  if (ended.code == Errc::unavailable && 2 * state->refusals > state->hops.size()) co_return state->first_refusal;
   co_return ended;
 }
 
@@ -230,7 +230,8 @@ awaitable<void> Lookup::ask(std::shared_ptr<State> state, Candidates::Candidate 
   auto called = co_await state->transport.call(candidate.at, state->request(), state->timeout());
   const bool has_replied = called.has_value();
   auto reply = answered(std::move(called));
-  if (has_replied && reply.code() == Errc::not_permitted) state->refusals.push_back(reply.error());
+  if (has_replied && reply.code() == Errc::not_permitted && state->refusals++ == 0)
+    state->first_refusal = reply.error();
 
   Hop& hop = state->hops[hop_index];
   hop.took = state->runtime.now() - asked;

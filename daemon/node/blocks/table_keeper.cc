@@ -25,6 +25,10 @@ constexpr Duration kFewerReplicasRetry = 2s, kListedNodeTimeout = 3s;
 TUNABLE(int, kNodesWithoutBatching, 12, 2);
 constexpr Duration kBatchingPerNode = 25ms, kReleaseDelayPerNode = 1s, kReleaseDelayMax = 30s;
 
+Duration batching_delay(std::size_t nodes, Duration per_node) {
+  return std::max(static_cast<int>(nodes) - kNodesWithoutBatching, 0) * per_node;
+}
+
 std::size_t most_holders(const PlacementTable& table) {
   std::size_t most = 0;
   for (const auto& row : table.rows) most = std::max(most, row.holders().size());
@@ -42,8 +46,7 @@ bool awaits_reports(const PlacementTable& table, const std::map<std::string, wir
 }  // namespace
 
 Duration release_delay(const PlacementTable& table) {
-  const auto further_nodes = std::max(static_cast<int>(table.nodes.size()) - kNodesWithoutBatching, 0);
-  return std::min(further_nodes * kReleaseDelayPerNode, kReleaseDelayMax);
+  return std::min(batching_delay(table.nodes.size(), kReleaseDelayPerNode), kReleaseDelayMax);
 }
 
 Duration announce_period(const wire::Roster& roster) {
@@ -234,7 +237,7 @@ awaitable<Result<void>> TableKeeper::update(ArcPtr arc, TableId id, Led& led) {
     CO_TRY_VOID(accepted(co_await propose(runtime_, arcs_, arc->number, std::move(operation))));
     CO_TRY_VOID(co_await tables_.fetch(id));
     changed_.push_back(id);
-    led.not_before = runtime_.now() + (std::max(roster.nodes_size() - kNodesWithoutBatching, 0) * kBatchingPerNode);
+    led.not_before = runtime_.now() + batching_delay(static_cast<std::size_t>(roster.nodes_size()), kBatchingPerNode);
   }
   led.roster = roster_number;
   led.keeps_replicas = keeps_replicas;

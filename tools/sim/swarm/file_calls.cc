@@ -96,11 +96,18 @@ awaitable<void> Program::on_log(Call call, Open& open) {
   }
 }
 
+awaitable<std::optional<Handle>> Program::open_handle(File& file, Access access) {
+  const auto opened =
+      co_await invoke([&](FileSystem& files, CallNumber call) { return files.open(file.ino, call, access); });
+  if (is_gone(file, opened.code()) || !ok(opened)) co_return std::nullopt;
+  if (!opened->unchanged) client_.pages.invalidate(file.ino);
+  co_return opened->handle;
+}
+
 awaitable<Program::Open*> Program::open(File& file) {
   begin(fmt::format("open {:x}", file.ino));
-  const auto opened = co_await invoke([&](FileSystem& files, CallNumber call) { return files.open(file.ino, call); });
-  if (opened && !opened->unchanged) client_.pages.invalidate(file.ino);
-  co_return !is_gone(file, opened.code()) && ok(opened) ? &add_open(opened->handle, file) : nullptr;
+  const auto handle = co_await open_handle(file, Access::read_write);
+  co_return handle ? &add_open(*handle, file) : nullptr;
 }
 
 Program::Open& Program::add_open(Handle handle, File& file) {
@@ -140,11 +147,9 @@ awaitable<void> Program::flush_pages(const File& file) {
 awaitable<void> Program::read_once(File& file) {
   const auto begun = begin(fmt::format("open {:x} to read", file.ino));
   const auto access = rng_.chance(0.5) ? Access::read_only : Access::execute;
-  const auto opened =
-      co_await invoke([&](FileSystem& files, CallNumber call) { return files.open(file.ino, call, access); });
-  if (is_gone(file, opened.code()) || !ok(opened)) co_return;
-  if (!opened->unchanged) client_.pages.invalidate(file.ino);
-  Open open{opened->handle, &file, begun};
+  const auto handle = co_await open_handle(file, access);
+  if (!handle) co_return;
+  Open open{*handle, &file, begun};
   co_await read(open);
   // Its pages may outlast a lease meanwhile.
   if (run_.config.faults == FaultMode::any && rng_.chance(0.2)) {

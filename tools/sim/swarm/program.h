@@ -116,6 +116,7 @@ class Program {
   // file_calls.cc
   awaitable<void> on_file(Call call, Open& open);
   awaitable<void> on_log(Call call, Open& open);
+  awaitable<std::optional<Handle>> open_handle(File& file, Access access);
   awaitable<Open*> open(File& file);
   Open& add_open(Handle handle, File& file);
   awaitable<void> close(Open& open);
