@@ -24,6 +24,11 @@ bool is_present(const End& end) {
 bool has_other_type(const wire::CheckLink& link, const End& inode) {
   return link.type() != 0 && link.type() != inode.type();
 }
+
+/// Leaders before version 0.5 tell no flags.
+bool has_other_flags(const auto& partition, const End& inode) {
+  return partition.has_flags() && inode.has_flags() && partition.flags() != inode.flags();
+}
 }  // namespace
 
 awaitable<Result<LinkCheck::Ends>> LinkCheck::ask(Side side, const Links& links, std::vector<ArcNumber> arcs) {
@@ -85,7 +90,8 @@ awaitable<Result<void>> LinkCheck::check(const wire::CheckPage& page) {
   CO_TRY(const auto names, co_await entry_ends(references));
   Links suspects;
   for (std::size_t i = 0; i < entries.size(); ++i)
-    if (inodes[i] && (!is_present(*inodes[i]) || has_other_type(entries[i], *inodes[i])))
+    if (inodes[i] &&
+        (!is_present(*inodes[i]) || has_other_type(entries[i], *inodes[i]) || has_other_flags(entries[i], *inodes[i])))
       suspects.push_back(entries[i]);
   for (std::size_t i = 0; i < references.size(); ++i)
     if (names[i] && !is_present(*names[i])) suspects.push_back(references[i]);
@@ -100,6 +106,10 @@ std::optional<Finding> LinkCheck::mismatch(const wire::CheckLink& link, const En
                    .entry = entry.name(),
                    .detail = std::move(detail)};
   };
+  if (is_present(entry) && is_present(inode) && has_other_flags(entry, inode))
+    return about(link.dir(), fmt::format("part {:x} of this directory is not immutable or append-only as the directory "
+                                         "is: set or clear these flags again with chattr",
+                                         link.hash()));
   if (is_present(entry) == is_present(inode)) {
     if (!is_present(entry) || !has_other_type(link, inode)) return std::nullopt;
     return about(link.dir(), fmt::format("the directory entry has a different file type than inode {}", link.ino()));

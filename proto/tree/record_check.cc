@@ -19,6 +19,7 @@
 #include "proto/tree/records/keys.h"
 #include "proto/wire/bucket.h"
 #include "proto/wire/limits.h"
+#include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
 #include "proto/wire/settings.h"
 
@@ -63,6 +64,7 @@ LinkEnd inode_end(const Records& records, const wire::CheckLink& link, bool back
     end.set_nlink(attr.nlink());
     end.set_type(attr.type());
     end.set_parent(attr.parent());
+    if (link.partition()) end.set_flags(attr.flags() & kFlagsSticking);
     const auto refers_back = [&] {
       if (link.partition()) return records.get(noted_partition_key(link.dir(), link.hash())).has_value();
       return !back_references ||
@@ -81,7 +83,10 @@ LinkEnd entry_end(const OwnArc& own_arc, const Records& records, const wire::Che
   if (hash > kNameHashMax) return end;
   if (link.partition()) {
     const auto partition = partition_of(records, dir, hash);
-    if (partition && partition->partition.from() == hash) end.set_state(LinkEnd::PRESENT);
+    if (partition && partition->partition.from() == hash) {
+      end.set_state(LinkEnd::PRESENT);
+      end.set_flags(partition->partition.flags());
+    }
     if (partition_lock(records, dir, hash, hash)) end.set_state(LinkEnd::LOCKED);
     return end;
   }
@@ -288,7 +293,9 @@ class PageCheck {
     auto& tally = *at_.mutable_tally();
     tally.set_partition_entries(tally.partition_entries() + partition.entries());
     tally.set_partition_links(tally.partition_links() + static_cast<std::uint64_t>(partition.links()));
-    if (partition.from() != 0) *page_.add_entries() = partition_link(at_.ino(), partition.from());
+    if (partition.from() == 0) return;
+    auto& link = *page_.add_entries() = partition_link(at_.ino(), partition.from());
+    link.set_flags(partition.flags());
   }
 
   /// The value is the length, and unless the extent is inline: block, offset in it, its length, its checksum.

@@ -224,6 +224,21 @@ TEST_P(ScanRecords, FindsEachFieldThatContradictsOtherRecords) {
   }
 }
 
+TEST_P(ScanRecords, FindsAPartitionWithOtherFlagsThanItsDirectory) {
+  wire::Partition partition;
+  partition.set_from(1);
+  const auto arc_of_partition = [&] { return chordfs::arc_of_partition(a.client().arcs(), far, partition.from()); };
+  while (arc_of_partition() != a.client().arc_of_ino(dir)) partition.set_from(partition.from() + 1);
+  records_of(far).put(tree::noted_partition_key(far, partition.from()), std::string(2 * sizeof(std::uint64_t), 0));
+  for (const auto flags : {0U, kFlagImmutable}) {
+    partition.set_flags(flags);
+    records_of(dir).put(tree::partition_key(far, kNameHashMax), partition.SerializeAsString());
+    EXPECT_EQ(found().contains("bad_link /far"), flags != 0);
+  }
+  edit(far, [](wire::Attr& attr) { attr.set_flags(kFlagImmutable | kFlagNoDump); });
+  EXPECT_THAT(found(), IsEmpty());
+}
+
 TEST_P(ScanRecords, IgnoresRecordsOfUnknownKinds) {
   std::string key = "~";
   append_u64(key, file);
