@@ -8,6 +8,7 @@
 #include "proto/tree/record_check.h"
 #include "proto/tree/records/history.h"
 #include "proto/tree/records/keys.h"
+#include "proto/wire/posix/inode_flags.h"
 #include "proto/wire/posix/names.h"
 #include "tests/fuse/fs/mounts.h"
 
@@ -227,8 +228,8 @@ TEST_P(ScanRecords, FindsEachFieldThatContradictsOtherRecords) {
 TEST_P(ScanRecords, FindsAPartitionWithOtherFlagsThanItsDirectory) {
   wire::Partition partition;
   partition.set_from(1);
-  const auto arc_of_partition = [&] { return chordfs::arc_of_partition(a.client().arcs(), far, partition.from()); };
-  while (arc_of_partition() != a.client().arc_of_ino(dir)) partition.set_from(partition.from() + 1);
+  while (arc_of_partition(a.client().arcs(), far, partition.from()) != a.client().arc_of_ino(dir))
+    partition.set_from(partition.from() + 1);
   records_of(far).put(tree::noted_partition_key(far, partition.from()), std::string(2 * sizeof(std::uint64_t), 0));
   for (const auto flags : {0U, kFlagImmutable}) {
     partition.set_flags(flags);
