@@ -5,6 +5,7 @@
 
 #include "daemon/node/blocks/adoption.h"
 #include "daemon/node/blocks/block_service.h"
+#include "daemon/node/blocks/request_kinds.h"
 #include "daemon/node/shared/delete_blocks.h"
 #include "proto/base/reached.h"
 #include "proto/cluster/safety.h"
@@ -22,12 +23,17 @@ bool needs_other_node(Errc code, Priority priority) {
   return code == Errc::no_block || code == Errc::corrupt || code == Errc::io_error;
 }
 
-Reply reply_with(BlockPart part) {
+Result<Reply> reply_to(const wire::GetBlock& get, Result<BlockPart> part) {
+  // Programs see only an I/O error, so the log says which file on which disk has failed.
+  if (part.code() == Errc::corrupt || (part.code() == Errc::io_error && kind_of(get) != GetKind::stored_shard))
+    spdlog::error("{}", part.error().text());
+  if (!part) return part.error();
+  if (get.is_check()) part = BlockPart{{}, part->block_length, part->block_crc};
   Reply reply;
-  reply.header.mutable_block()->set_crc(part.checksum());
-  reply.header.mutable_block()->set_block_crc(part.block_crc);
-  reply.header.mutable_block()->set_block_length(part.block_length);
-  reply.payload = std::move(part.bytes);
+  reply.header.mutable_block()->set_crc(part->checksum());
+  reply.header.mutable_block()->set_block_crc(part->block_crc);
+  reply.header.mutable_block()->set_block_length(part->block_length);
+  reply.payload = std::move(part->bytes);
   return reply;
 }
 
@@ -101,8 +107,9 @@ awaitable<Result<Reply>> BlockService::put(wire::PutBlock put, Bytes contents) {
   CO_TRY_VOID(check(table_in(put), put.block()));
   const auto id = table_in(put);
   const auto version = put.version();
-  const bool is_direct = put.direct(), is_copy = put.has_from();
-  if (!put.passed_on() && !is_direct && !arcs_.leads(id.arc())) co_return arcs_.not_owner(id.arc());
+  const auto kind = kind_of(put);
+  const bool is_copy = put.has_from();
+  if (kind == PutKind::via_leader && !arcs_.leads(id.arc())) co_return arcs_.not_owner(id.arc());
   if (is_copy) {
     CO_TRY(contents, co_await read_source(put.from()));
     put.set_crc(crc32c(contents.view()));
@@ -110,11 +117,15 @@ awaitable<Result<Reply>> BlockService::put(wire::PutBlock put, Bytes contents) {
   }
   if (contents.empty() || contents.size() > kBlockBytesMax)
     co_return Error{Errc::bad_message, fmt::format("malformed request: a block cannot have {} bytes", contents.size())};
-  if (put.passed_on()) co_return co_await put_shard(std::move(put), std::move(contents));
+  if (kind == PutKind::legacy_replica) {
+    CO_TRY_VOID(co_await legacy_.put_here(std::move(put), std::move(contents)));
+    co_return Reply();
+  }
+  if (kind == PutKind::shard) co_return co_await put_shard(std::move(put), std::move(contents));
   const auto crc = put.crc();
   auto reply = co_await put_for_client(std::move(put), std::move(contents));
   if (reply && is_copy) reply->header.mutable_block()->set_crc(crc);
-  co_return with_table(std::move(reply), id, version, is_direct);
+  co_return with_table(std::move(reply), id, version, kind == PutKind::via_holder);
 }
 
 awaitable<Result<Bytes>> BlockService::read_source(wire::GetBlock get) {
@@ -125,10 +136,6 @@ awaitable<Result<Bytes>> BlockService::read_source(wire::GetBlock get) {
 }
 
 awaitable<Result<Reply>> BlockService::put_shard(wire::PutBlock put, Bytes contents) {
-  if (put.version() == 0 && table_in(put).is_default()) {
-    CO_TRY_VOID(co_await legacy_.put_here(std::move(put), std::move(contents)));
-    co_return Reply();
-  }
   CO_TRY_VOID(peers_.check_addressee(put.to().peer().node()));
   CO_TRY(const auto table, co_await tables_.at_least(table_in(put), put.version()));
   const bool is_same_epoch = table && table->epoch <= put.version() && put.version() <= table->version;
@@ -233,41 +240,49 @@ awaitable<Result<Reply>> BlockService::forward(TablePtr table, wire::PutBlock pu
 awaitable<Result<Reply>> BlockService::get(wire::GetBlock get) {
   CO_TRY_VOID(check(table_in(get), get.block()));
   CO_TRY_VOID(peers_.check_addressee(get.to()));
-  if (get.inventory()) {
-    CO_TRY_VOID(co_await deleter_.look_in_quarantine(table_in(get), get.block()));
-    CO_TRY(auto shards, co_await store_.inventory(table_in(get), get.block()));
-    Reply reply;
-    for (auto& stored : shards) describe(std::move(stored), *reply.header.mutable_block()->add_inventory());
-    co_return reply;
-  }
+  const auto kind = kind_of(get);
+  if (kind == GetKind::inventory) co_return co_await inventory(table_in(get), get.block());
   CO_TRY(const auto shard, shard_numbered(get.shard()));
   const auto priority = priority_from_number(get.priority());
-  Result<BlockPart> part;
-  if (get.here()) {
-    part = co_await store_.get({table_in(get), get.block(), shard}, get.offset(), get.length(), priority);
-  } else if (shard.is_fragment()) {
-    part = co_await rebuild({table_in(get), get.block(), shard}, get.version(), priority);
+  if (kind == GetKind::stored_shard) {
+    auto part = co_await store_.get({table_in(get), get.block(), shard}, get.offset(), get.length(), priority);
+    co_return reply_to(get, std::move(part));
+  }
+  Result<Reply> reply;
+  if (kind == GetKind::rebuilt_fragment) {
+    auto part = co_await rebuild({table_in(get), get.block(), shard}, get.version(), priority);
+    reply = reply_to(get, std::move(part));
   } else {
-    part = co_await read_locally(get);
-    if (needs_other_node(part.code(), priority) && get.may_refer() && tables_.known(table_in(get))) {
+    reply = co_await read_range(get);
+  }
+  co_return with_table(std::move(reply), table_in(get), get.version(), get.direct());
+}
+
+awaitable<Result<Reply>> BlockService::inventory(TableId id, std::string block) {
+  CO_TRY_VOID(co_await deleter_.look_in_quarantine(id, block));
+  CO_TRY(auto shards, co_await store_.inventory(id, block));
+  Reply reply;
+  for (auto& stored : shards) describe(std::move(stored), *reply.header.mutable_block()->add_inventory());
+  co_return reply;
+}
+
+awaitable<Result<Reply>> BlockService::read_range(wire::GetBlock get) {
+  auto part = co_await read_locally(get);
+  if (needs_other_node(part.code(), priority_from_number(get.priority()))) {
+    if (get.may_refer() && tables_.known(table_in(get))) {
       Reply referral;
       referral.header.mutable_block()->set_referred(true);
-      co_return with_table(std::move(referral), table_in(get), get.version(), get.direct());
+      co_return referral;
     }
-    if (needs_other_node(part.code(), priority)) part = co_await read_anywhere(get);
-    // It may be this node that is cut off, and the client would keep asking it.
-    const bool lacks_answers = part.code() == Errc::busy || part.code() == Errc::unavailable;
-    if (lacks_answers && !get.direct() && get.to().empty() && !arcs_.leads(table_in(get).arc())) {
-      REACHED("node that finds no holder sends the reader to the leader");
-      co_return arcs_.not_owner(table_in(get).arc());
-    }
+    part = co_await read_anywhere(get);
   }
-  // Programs see only an I/O error, so the log says which file on which disk has failed.
-  if (part.code() == Errc::corrupt || (part.code() == Errc::io_error && !get.here()))
-    spdlog::error("{}", part.error().text());
-  if (part && get.is_check()) part = BlockPart{{}, part->block_length, part->block_crc};
-  auto reply = part ? Result<Reply>(reply_with(*std::move(part))) : part.error();
-  co_return get.here() ? std::move(reply) : with_table(std::move(reply), table_in(get), get.version(), get.direct());
+  // It may be this node that is cut off, and the client would keep asking it.
+  const bool lacks_answers = part.code() == Errc::busy || part.code() == Errc::unavailable;
+  if (lacks_answers && !get.direct() && get.to().empty() && !arcs_.leads(table_in(get).arc())) {
+    REACHED("node that finds no holder sends the reader to the leader");
+    co_return arcs_.not_owner(table_in(get).arc());
+  }
+  co_return reply_to(get, std::move(part));
 }
 
 awaitable<Result<BlockPart>> BlockService::read_locally(wire::GetBlock get) {
@@ -315,30 +330,35 @@ awaitable<Result<Reply>> BlockService::drop(wire::DropBlock drop) {
   for (const auto& block : drop.blocks()) CO_TRY_VOID(check(id, block));
   std::vector<std::string> blocks(drop.blocks().begin(), drop.blocks().end());
   const auto disposal = drop.quarantine() ? Disposal::quarantine : Disposal::erase;
-  if (drop.passed_on() && drop.to().empty() && id.is_default()) {
+  const auto kind = kind_of(drop);
+  if (kind == DropKind::legacy_replica) {
     CO_TRY_VOID(co_await legacy_.drop_here(arc, std::move(blocks)));
-  } else if (drop.passed_on()) {
+  } else if (kind == DropKind::shards) {
     CO_TRY_VOID(peers_.check_addressee(drop.to()));
     CO_TRY_VOID(co_await deleter_.delete_here(
         id, std::move(blocks), drop.remember() ? BlockStore::Tombstone::yes : BlockStore::Tombstone::no, disposal));
     if (drop.remember()) surveyor_.deletion_missed(id);
   } else {
     if (!arcs_.leads(arc)) co_return arcs_.not_owner(arc);
-    if (!drop.decided() && !planted(Defect::packed_block_dropped)) {
+    if (kind == DropKind::proposal && !planted(Defect::packed_block_dropped)) {
       CO_TRY(blocks, co_await propose_deletion(client_, std::move(blocks)));
-      if (blocks.empty()) co_return Reply();
     }
-    if (!id.is_default()) {
-      CO_TRY(auto table, co_await tables_.fetch(id));
-      if (!table) co_return await_class(id);
-      CO_TRY_VOID(co_await deleter_.delete_everywhere(std::move(table), std::move(blocks), disposal));
-      co_return Reply();
-    }
-    const auto outcome = co_await legacy_.drop(arc, blocks);
-    CO_TRY_VOID(outcome.table ? co_await deleter_.delete_everywhere(outcome.table, std::move(blocks), disposal)
-                              : outcome.result);
+    if (!blocks.empty()) CO_TRY_VOID(co_await drop_everywhere(id, std::move(blocks), disposal));
   }
   co_return Reply();
+}
+
+awaitable<Result<void>> BlockService::drop_everywhere(TableId id, std::vector<std::string> blocks, Disposal disposal) {
+  TablePtr table;
+  if (id.is_default()) {
+    const auto outcome = co_await legacy_.drop(id.arc(), blocks);
+    if (!outcome.table) co_return outcome.result;
+    table = outcome.table;
+  } else {
+    CO_TRY(table, co_await tables_.fetch(id));
+    if (!table) co_return await_class(id);
+  }
+  co_return co_await deleter_.delete_everywhere(std::move(table), std::move(blocks), disposal);
 }
 
 // ---- Comparing, scrubbing, disks ----

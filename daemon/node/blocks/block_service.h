@@ -103,6 +103,9 @@ class BlockService {
   awaitable<Result<Reply>> put_with(TablePtr table, wire::PutBlock put, Bytes contents);
   awaitable<Result<Reply>> forward(TablePtr table, wire::PutBlock put, Bytes contents);
   awaitable<Result<Bytes>> read_source(wire::GetBlock get);
+  awaitable<Result<Reply>> inventory(TableId id, std::string block);
+  awaitable<Result<Reply>> read_range(wire::GetBlock get);
+  awaitable<Result<void>> drop_everywhere(TableId id, std::vector<std::string> blocks, Disposal disposal);
   /// Reads from this node's replica, or from a data fragment that has the whole range.
   awaitable<Result<BlockPart>> read_locally(wire::GetBlock get);
   awaitable<Result<BlockPart>> read_anywhere(wire::GetBlock get);
