@@ -1,6 +1,5 @@
 """Programs on two mounts share a database, a queue and directories. Usage: across_mounts.py MOUNT MOUNT"""
 
-import concurrent.futures
 import contextlib
 import ctypes
 import errno
@@ -15,6 +14,7 @@ import sys
 import time
 
 from errors import error_of
+from nfs_server import NFS_SERVER, call_as
 from waiting import wait_until
 
 ONE, OTHER = sys.argv[1:]
@@ -148,13 +148,9 @@ def an_nfs_server_finds_a_removed_directory_stale():
     os.rmdir(f"{OTHER}/recreated")
     # The kernel keeps the attributes of a lookup for a moment.
     wait_until("the directory has no name", lambda: os.fstat(directory).st_nlink == 0)
-    own = pathlib.Path("/proc/self/comm")
-    for command, wanted in (("ganesha.nfsd", errno.ESTALE), (own.read_text().strip(), errno.ENOENT)):
-        own.write_text(command)
-        # The mount remembers a thread's program for a moment.
-        with concurrent.futures.ThreadPoolExecutor(1) as thread:
-            for call in (os.stat, os.unlink, os.mkdir):
-                assert thread.submit(error_of, lambda: call("name", dir_fd=directory)).result() == wanted, (command, call)
+    for program, wanted in ((NFS_SERVER, errno.ESTALE), ("python3", errno.ENOENT)):
+        for call in (os.stat, os.unlink, os.mkdir):
+            assert call_as(program, error_of, lambda: call("name", dir_fd=directory)) == wanted, (program, call)
     os.close(directory)
 
 

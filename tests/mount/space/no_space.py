@@ -1,14 +1,13 @@
 """Fills the ring through the second of two mounts, and then writes through the first (no_space.sh)."""
-import concurrent.futures
 import errno
 import fcntl
 import mmap
 import os
-import pathlib
 import sys
 import time
 
 from errors import error_of
+from nfs_server import NFS_SERVER, call_as
 
 RECORD = b"r" * 300_000
 here, there = sys.argv[1:]
@@ -27,18 +26,7 @@ def fill_ring():
     error_of(os.close, filler)
 
 
-def open_as_nfs_server(name, flags):
-    """The mount remembers a thread's program for a moment."""
-    command = pathlib.Path("/proc/self/comm")
-    own = command.read_text().strip()
-    command.write_text("ganesha.nfsd")
-    with concurrent.futures.ThreadPoolExecutor(1) as thread:
-        file = thread.submit(os.open, f"{here}/{name}", flags).result()
-    command.write_text(own)
-    return file
-
-
-exported = open_as_nfs_server("exported", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+exported = call_as(NFS_SERVER, os.open, f"{here}/exported", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
 log = os.open(f"{here}/log", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_DSYNC)
 table = os.open(f"{here}/table", os.O_RDWR | os.O_CREAT)
 os.ftruncate(table, len(RECORD))
