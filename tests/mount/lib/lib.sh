@@ -481,7 +481,13 @@ finish() {
 
 mount_points() { awk -v below="$work/" 'index($5, below) == 1 { print $5 }' /proc/self/mountinfo; }
 show_logs() {
-  local log
+  local log name
+  for name in "${!node_pid[@]}"; do
+    running "${node_pid[$name]}" || continue
+    echo "---- chordfs status, from node $name"
+    CHORDFS_TEST=$work timeout 20 "$bin/chordfs" status --via "$(peer "$name")" 2>&1
+    break
+  done
   for log in "$work"/log/{node,mount}-*.log; do
     [ ! -e "$log" ] || { echo "---- $(basename "$log"), its last ${CHORDFS_TEST_TAIL:-25} lines"; tail -n "${CHORDFS_TEST_TAIL:-25}" "$log"; }
   done
