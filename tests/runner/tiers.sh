@@ -22,15 +22,16 @@ quick_tier() {
   (
     renice -n 19 "$BASHPID" >/dev/null
     # The labels are excluded rather than selected, so that a test with a new label cannot go unnoticed.
-    build_more build-tests build-test all &&
+    build_more build-tests build-test all && touch "$results/built" &&
       check unit-sim-lint build-test -LE '^(mount|csi|exhaustive|tidy|includes|timed|packages|debian13|kubernetes|gateways|arm64|mutants)$'
   ) >"$results/beside.log" 2>&1 &
   local beside=$!
   check mount build-test/tests/mount -j $((2 * jobs)) -E "$needs_docker" -LE '^deep$'
+  # These tests have real rings too, but need the whole build.
+  while [ ! -e "$results/built" ] && kill -0 "$beside" 2>/dev/null; do sleep 1; done
+  [ ! -e "$results/built" ] || check csi build-test/tests/kubernetes -j $((2 * jobs)) -L '^csi$'
   tail -n +1 -f --pid="$beside" "$results/beside.log"
-  wait "$beside" || return
-  # These tests have real rings, which would starve at the lowest priority.
-  check csi build-test -L '^csi$'
+  wait "$beside"
 }
 
 share_asan() {

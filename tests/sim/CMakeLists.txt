@@ -17,31 +17,36 @@ chordfs_test(known_faults_test
 chordfs_test(bad_links_test
   SOURCES partial_answers_test.cc slow_uplink_test.cc unheard_mount_test.cc
   DEPENDS chordfs_scenarios
-  LABEL sim)
+  LABEL sim
+  UNOPTIMIZED)
 
 chordfs_test(budgets_test
   SOURCES budgets_test.cc sharing_budgets_test.cc speed/fragments_test.cc speed/parallel_writers_test.cc speed/shuffled_reads_test.cc
     speed/windows_test.cc
   DEPENDS chordfs_scenarios
-  LABEL sim)
+  LABEL sim
+  UNOPTIMIZED)
 
 chordfs_test(returning_test
   SOURCES returning/ended_calls_test.cc returning/interrupted_command_test.cc returning/journal_backlog_test.cc
     returning/reconcile_test.cc returning/replay_test.cc
   DEPENDS chordfs_cli_retention chordfs_scenarios
-  LABEL sim asan)
+  LABEL sim asan
+  UNOPTIMIZED)
 
 chordfs_test(promises_test
   SOURCES promises/conflicts_test.cc promises/durability_test.cc promises/failover_test.cc promises/idle_files_test.cc
     promises/outages_test.cc promises/sessions_test.cc promises/times_test.cc promises/unmount_test.cc
     promises/write_back_test.cc promises/appends_test.cc
   DEPENDS chordfs_scenarios
-  LABEL sim)
+  LABEL sim
+  UNOPTIMIZED)
 
 chordfs_test(retention_promises_test
   SOURCES retention/quotas_test.cc retention/snapshots_test.cc retention/trash_test.cc
   DEPENDS chordfs_scenarios
-  LABEL sim)
+  LABEL sim
+  UNOPTIMIZED)
 
 chordfs_folders(coherence handoff file_data namespace blocks cluster snapshots)
 
