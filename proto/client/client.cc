@@ -1,5 +1,6 @@
 #include "proto/client/client.h"
 
+#include <algorithm>
 #include <limits>
 #include <utility>
 
@@ -71,7 +72,8 @@ std::uint32_t Client::known_level(ArcNumber arc) const {
 }
 
 void Client::note_level(ArcNumber arc, std::uint32_t level) {
-  if (level > known_level(arc)) levels_[arc] = level;
+  auto& known = levels_[arc];
+  known = std::max(known, level);
 }
 
 Error needs_upgrade() {

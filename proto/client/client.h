@@ -254,7 +254,7 @@ class Client {
   awaitable<Result<std::uint32_t>> level_of(ArcNumber arc);
   /// Returns the highest level that level_of() or an answer has told, or 0.
   std::uint32_t known_level(ArcNumber arc) const;
-  /// Returns true once the leader of some arc has told its level.
+  /// Returns true once the leader of some arc has answered level_of() or a transaction.
   bool has_heard_from_leader() const { return !levels_.empty(); }
   void note_level(ArcNumber arc, std::uint32_t level);
   /// Older versions refuse a request that they do not know as malformed or not permitted. This turns such an error into

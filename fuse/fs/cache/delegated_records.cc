@@ -37,7 +37,10 @@ wire::QueryAnswer look_up_entry(const MemoryRecords& records, const wire::Lookup
 // ---- Adding ----
 
 void DelegatedRecords::note_granted_level(ArcNumber arc, std::uint32_t level) {
-  arcs_[arc].has_old_leader = level == 0;
+  if (level == 0)
+    old_leaders_.insert(arc);
+  else
+    old_leaders_.erase(arc);
   client_.note_level(arc, level);
 }
 
@@ -63,7 +66,7 @@ void DelegatedRecords::follow_level(ArcNumber number) {
   auto& arc = arcs_.at(number);
   // The highest level that an old leader knows makes the records refuse nothing too early.
   constexpr std::uint32_t kUntoldLevelMax = 8;
-  const auto level = std::max(client_.known_level(number), arc.has_old_leader ? kUntoldLevelMax : 0);
+  const auto level = std::max(client_.known_level(number), old_leaders_.contains(number) ? kUntoldLevelMax : 0);
   if (std::exchange(arc.level, level) == level && !arc.records.map().empty()) return;
   auto settings = tree::load_settings(arc.records);
   settings.set_level(level);

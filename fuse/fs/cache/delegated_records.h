@@ -114,7 +114,6 @@ class DelegatedRecords {
     MemoryRecords records;
     std::uint64_t lease = 0;
     std::uint32_t level = 0;
-    bool has_old_leader = false;  ///< The last grant has told no level.
   };
   struct Directory {
     std::uint64_t session = 0, written_as = 0;  ///< These two identify the delegation.
@@ -145,7 +144,8 @@ class DelegatedRecords {
   Client& client_;
   const std::size_t bytes_max_;
   const std::function<bool(Ino)> is_open_;
-  std::optional<Tree> tree_;  ///< This is set once the ring is known.
+  std::set<ArcNumber> old_leaders_;  ///< The last grant in these arcs has told no level.
+  std::optional<Tree> tree_;         ///< This is set once the ring is known.
   std::map<ArcNumber, Arc> arcs_;
   std::map<Ino, Directory> directories_;
   std::unordered_map<Ino, MissingContents> without_contents_;  ///< Only the arc has the contents of these files.

@@ -124,7 +124,11 @@ class DelegatedRecordsOfOldArc : public DelegatedRecordsTest {
 };
 
 TEST_F(DelegatedRecordsOfOldArc, GuessTheLevelOnlyUntilALeaderTellsIt) {
+  std::ignore = records.drop_all();
   records.note_granted_level(kArc, 0);
+  // The check for idle delegations may come while the rest of a large directory is read.
+  std::ignore = records.drop_unused(Time::min());
+  top = add_directory({});
   EXPECT_TRUE(has_birth_time("guessed"));
   records.note_granted_level(kArc, first_level);
   EXPECT_FALSE(has_birth_time("told"));
