@@ -111,5 +111,7 @@ else()
   if(CHORDFS_SANITIZE MATCHES "undefined")
     # AddressSanitizer reports the use of a null or out-of-bounds pointer as well.
     target_compile_options(chordfs_options INTERFACE -fno-sanitize=null,vptr,object-size)
+    # As a shared library beside libasan, GCC's libubsan ignores log_path, and a daemon has no standard error.
+    target_link_options(chordfs_options INTERFACE "$<$<CXX_COMPILER_ID:GNU>:-static-libasan;-static-libubsan>")
   endif()
 endif()
