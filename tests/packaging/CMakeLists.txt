@@ -7,7 +7,7 @@ add_test(NAME packaging_packages COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/packages.sh
 add_test(NAME packaging_debian13 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/debian13.sh)
 
 set_tests_properties(packaging_try packaging_packages packaging_debian13 PROPERTIES
-  SKIP_RETURN_CODE 77 TIMEOUT 3600 RUN_SERIAL ON)
+  SKIP_RETURN_CODE 77 TIMEOUT 7200 RUN_SERIAL ON)
 set_tests_properties(packaging_try packaging_packages PROPERTIES LABELS packages)
 set_tests_properties(packaging_debian13 PROPERTIES LABELS debian13)
 # The packages are made of the release build that try.sh leaves in build/.

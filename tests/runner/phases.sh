@@ -37,7 +37,7 @@ compile_more() {
   shift 2
   touch "$dir/.ninja_log"
   cp "$dir/.ninja_log" "$results/$name.before"
-  ninja -C "$dir" -j "$jobs" "$@" | thin_out || code=$?
+  ninja -C "$dir" -j "$jobs" -k 0 "$@" | thin_out || code=$?
   grep -vxFf "$results/$name.before" "$dir/.ninja_log" >"$results/$name.ninja_log" || true
   return "$code"
 }
