@@ -58,6 +58,8 @@ fails_saying 'add a disk' timeout 300 "$bin/chordfs" disk drain "$(peer f)" "$d/
 drain=$!
 is_draining() { chordfs disk ls "$(peer f)" | grep draining >/dev/null; }
 wait_until "the drain has begun" 60 is_draining
+mkdir "$d/unplugged"
+mount --bind "$d/target" "$d/unplugged"
 umount -l "$d/target"
 wait_until "the disk counts as failed" 60 has_failed f
 chordfs repair-rate 100M
@@ -65,6 +67,7 @@ wait $drain
 step "a drain ends when only the half of the first disk is left that is kept for metadata"
 
 chordfs disk forget "$(peer f)" "$d/target" --force
+[ "$(blocks_of unplugged)" -eq 0 ] || no_verify "the drain had moved a block to the disk that was given up"
 stop_node f
 node_options+=(--data "$d/target")
 if [ "$(stat -c %d "$d/target")" = "$(stat -c %d /)" ]; then
