@@ -90,6 +90,7 @@ foreach(test ${long} ${short})
   set(seconds 1500)
   if(test STREQUAL damage)
     set(seconds 3000)  # Its 300 rounds take 40 minutes on a busy machine.
+    set(cost 3000)
   endif()
   math(EXPR seconds_at_most "${seconds} + 120")
   add_test(NAME mount_${test} COMMAND timeout -k 60 ${seconds} ${command})
