@@ -66,6 +66,7 @@ wait_until "the ring can spare a node" 120 is_ready 1
 echo kept | in_pod 1 put - /kept
 ring=$(ring_in storage)
 has_one_ring
+is "the mode of the volumes' directory" "$(in_pod 1 ls -l / | awk '$NF == "k8s/" { print $1 }')" drwxr-xr-x
 is "the founders" "$(cat "$work"/log/node-*.log | grep -c 'founds the ring')" 1
 is "the zones" "$(in_pod 1 status --json | field "' '.join(node['zone'] for node in j['nodes'])")" 'zone-w1 zone-w2 zone-w3'
 step "the last of three empty disks founds the ring"

@@ -1,6 +1,7 @@
 #include "tools/csi/cluster/secrets.h"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <map>
@@ -65,7 +66,10 @@ class SecretFiller {
   }
 
   Result<void> issue_driver_keys() {
+    // The command makes the volumes' directory, which a kubelet in a user namespace must be able to search.
+    const auto private_mask = ::umask(S_IWGRP | S_IWOTH);
     const auto issued = cli::run_program({"chordfs", "csi", "secrets", volumes_, "--via", via_});
+    ::umask(private_mask);
     if (issued.code != 0) return {Errc::unavailable, "the ring has not issued the driver's keys yet"};
     const auto list = parse_json(issued.output);
     for (const auto& item : list.at("items").as_array())
