@@ -482,8 +482,8 @@ finish() {
 mount_points() { awk -v below="$work/" 'index($5, below) == 1 { print $5 }' /proc/self/mountinfo; }
 show_logs() {
   local log name
-  for name in "${!node_pid[@]}"; do
-    running "${node_pid[$name]}" || continue
+  for name in "${!node_port[@]}"; do
+    running "${node_pid[$name]-}" || continue
     echo "---- chordfs status, from node $name"
     CHORDFS_TEST=$work timeout 20 "$bin/chordfs" status --via "$(peer "$name")" 2>&1
     break
