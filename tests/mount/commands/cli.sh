@@ -6,6 +6,7 @@
 
 arcs=  # The test checks the default.
 start_ring a b c
+wait_whole_if_sanitized a
 CHORDFS_VIA=$(peer a)
 export CHORDFS_VIA
 : >"$work/log/mount-none.log"  # No mount here.

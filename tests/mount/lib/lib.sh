@@ -308,6 +308,8 @@ wait_whole() {  # wait_whole NAME [SECONDS]
     sleep 0.2
   done
 }
+# A sanitized node that replicates the default number of arcs on a busy machine answers too late for the programs.
+wait_whole_if_sanitized() { ! grep -qs '^CHORDFS_SANITIZE:STRING=.' "$bin/../CMakeCache.txt" || wait_whole "$1" 900; }
 start_ring() {  # start_ring NAME...: the first alone, the others join through it; returns when all know all.
   local first=$1 name
   start_node "$first"

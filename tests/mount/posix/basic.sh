@@ -6,6 +6,7 @@
 arcs=  # A newcomer gets the default.
 start_node first
 start_node second first
+wait_whole_if_sanitized first
 step "two nodes serve: $(peer first) and $(peer second)"
 
 # To the background: when the command returns, the mount serves.
@@ -78,6 +79,7 @@ wait_until "a second node beside it serves" 60 serving_or_dead "$!" "$log"
 for node in default default2; do
   running "${node_pid["$node"]}" || fail "two nodes do not get along in the default directory"
 done
+CHORDFS_KEYS=$home/chordfs/keys wait_whole_if_sanitized "$port"
 # What he founds is his: he may use it as root uses a ring of root's.
 mkdir "$work/mnt/his"
 new_log mount-his
