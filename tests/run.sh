@@ -57,10 +57,10 @@ run_tests() {
   [ -z "$full" ] || make_releases full
   if [ -n "$quick" ] && [ ${#ctest_options[@]} -eq 0 ]; then
     run_share quick quick_tier || return
-  else
+  elif [ ${#ctest_options[@]} -gt 0 ]; then
     build build build-test "" all || return
+    check selected build-test "${ctest_options[@]}"
   fi
-  [ ${#ctest_options[@]} -eq 0 ] || check selected build-test "${ctest_options[@]}"
   for share in "${chosen[@]}"; do
     say "share $share of the deep tier"
     run_share "$share" "share_$share"

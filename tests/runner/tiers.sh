@@ -16,6 +16,9 @@ export TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp
 # make_releases NAME [RELEASE...] builds those released versions that are missing, so that their tests are not skipped.
 make_releases() { phase "$1-releases" tests/released/make.sh "${@:2}" || true; }
 
+# needs TARGET... builds what the running share needs of build-test. The target build.ninja only configures it.
+needs() { build "$share-needs" build-test "" "$@"; }
+
 # Mount tests spend much of their time waiting, so everything else is built and run beside them at the lowest priority.
 quick_tier() {
   build build-programs build-test "" "${programs[@]}" || return
@@ -55,43 +58,50 @@ share_programs() {
 }
 
 share_exhaustive() {
+  needs all || return
   check exhaustive build-test -L '^(exhaustive|tidy)$'
 }
 
 share_mutants() {
+  needs build.ninja || return
   check mutants build-test -L '^mutants$'
 }
 
 share_includes() {
+  needs all || return
   check includes build-test -L '^includes$'
 }
 
-# many_seeds NAME CTEST-OPTION... runs simulations from a random first seed.
+# many_seeds NAME TARGET CTEST-OPTION... runs simulations from a random first seed.
 many_seeds() {
   local first=${CHORDFS_SIM_FIRST_SEED:-$(first_seed "$1")}
+  needs "$2" || return
   echo "The first seed is $first."
-  CHORDFS_TEST_FULL=1 CHORDFS_SIM_FIRST_SEED=$first check "$1" build-test -L '^sim$' "${@:2}"
+  CHORDFS_TEST_FULL=1 CHORDFS_SIM_FIRST_SEED=$first check "$1" build-test -L '^sim$' "${@:3}"
 }
-share_swarm() { CHORDFS_SIM_SEEDS=300 many_seeds swarm -R '^swarm_test'; }
+share_swarm() { CHORDFS_SIM_SEEDS=300 many_seeds swarm scenarios_test -R '^swarm_test'; }
 # A release needs 10,000 seeds. They are ten shares, so that an interruption loses only one.
-for part in {1..10}; do eval "share_sweep_$part() { CHORDFS_SIM_SEEDS=1000 many_seeds sweep_$part -R '^swarm_test'; }"; done
-share_seeds() { many_seeds seeds -R '^(scenarios|swarm)_test'; }
-share_ring_seeds() { many_seeds ring_seeds -E '^(scenarios|swarm)_test'; }
+for part in {1..10}; do eval "share_sweep_$part() { CHORDFS_SIM_SEEDS=1000 many_seeds sweep_$part scenarios_test -R '^swarm_test'; }"; done
+share_seeds() { many_seeds seeds scenarios_test -R '^(scenarios|swarm)_test'; }
+share_ring_seeds() { many_seeds ring_seeds tests_sim -E '^(scenarios|swarm)_test'; }
 
 # The full-size tests are too long for one share, so those in these folders have their own.
 fault_folders='coherence|crashes|membership'
 
 share_sizes() {
+  needs "${programs[@]}" || return
   CHORDFS_TEST_FULL=1 check sizes build-test -j $((jobs + 1)) -L '^sized$' -LE "^(timed|$fault_folders)\$"
 }
 
 share_faults() {
+  needs "${programs[@]}" || return
   make_releases faults 0e667dd 52decf3 1938fd8
   CHORDFS_TEST_FULL=1 check faults build-test -j $((jobs + 1)) -L '^sized$' -L "^($fault_folders)\$" -LE '^timed$'
 }
 
 share_lived_in() {
   local release
+  needs "${programs[@]}" || return
   make_releases lived_in 0e667dd 52decf3 1938fd8
   for release in 1938fd8 52decf3 0e667dd; do
     CHORDFS_TEST_LIVED_IN=$release check "lived_in-$release" build-test -j "$jobs" -L '^lived_in$'
@@ -99,28 +109,34 @@ share_lived_in() {
 }
 
 share_timed() {
+  needs "${programs[@]}" || return
   make_releases timed d29bb0b
   CHORDFS_TEST_FULL=1 CHORDFS_TEST_TIMED=1 check timed build-test -j 1 -L '^timed$'
 }
 
 share_packages() {
+  needs "${programs[@]}" || return
   check packages build-test -L '^packages$'
   phase install-docker packaging/install-build-deps.sh docker && check docker build-test -R "$needs_docker"
 }
 
 share_debian13() {
+  needs build.ninja || return
   check debian13 build-test -L '^debian13$'
 }
 
 share_kubernetes() {
+  needs "${programs[@]}" chordfs-csi || return
   phase install-kubernetes tests/kubernetes/install.sh && check kubernetes build-test -j 1 -L '^kubernetes$'
 }
 
 share_gateways() {
+  needs "${programs[@]}" || return
   phase install-gateways tests/gateways/install.sh && check gateways build-test -L '^gateways$'
 }
 
 share_arm64() {
+  needs "${programs[@]}" || return
   make_releases arm64
   check arm64 build-test -j 1 -L '^arm64$'
 }
