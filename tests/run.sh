@@ -5,6 +5,7 @@
 #   tests/run.sh --share NAME       one share of the deep tier
 #   tests/run.sh --full             the quick tier and all shares, except those that this code has passed already
 #   tests/run.sh --status           lists the shares that this code has not passed yet
+#   tests/run.sh --record           saves what has passed in tests/runner/ledger.txt, from which a fresh clone goes on
 #   tests/run.sh CTEST-OPTION...    the tests that these options select, for example: -R mount_git
 #
 # CHORDFS_JOBS limits the jobs (default: one for each processor). tests/README.md describes the tiers.
@@ -30,6 +31,7 @@ while [ $# -gt 0 ]; do
     --quick) ;;  # The quick tier is the default.
     --full) full=yes ;;
     --status) print_lacking quick "${shares[@]}"; exit ;;
+    --record) save_record; print_lacking quick "${shares[@]}" || true; exit 0 ;;
     --share | --share=*)
       if [ "$1" = --share ]; then share=${2-}; shift; else share=${1#*=}; fi
       [[ " ${shares[*]} " == *" $share "* ]] || refuse "there is no share '$share': choose one of ${shares[*]}"

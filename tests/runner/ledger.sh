@@ -12,6 +12,27 @@ product_fingerprint() {
 open_ledger() {
   fingerprint=$(product_fingerprint)
   ledger=build-test/ledger/$fingerprint
+  [ -e "$ledger" ] || load_record
+}
+
+# The record is a copy of the ledger that can be committed, so that another machine goes on from there. Each line has the
+# fingerprint, the name of a file of the ledger, and its contents.
+record=tests/runner/ledger.txt
+
+load_record() {
+  local code name contents
+  [ ! -e $record ] || while read -r code name contents; do
+    [ "$code" = "$fingerprint" ] || continue
+    mkdir -p "$ledger"
+    echo "$contents" >"$ledger/${name##*/}"
+  done <$record
+}
+
+save_record() {
+  local file
+  for file in "$ledger"/*; do
+    [ ! -e "$file" ] || echo "$fingerprint ${file##*/} $(<"$file")"
+  done | sed 's/ $//' >$record
 }
 
 has_passed() { [ -e "$ledger/$1.passed" ]; }

@@ -68,6 +68,16 @@ echo status=fail >two.does
 expect 1 two --share two
 expect_lacking "one two"
 
+echo "a fresh clone goes on from the record, with the seed of what has failed, unless its code differs"
+expect 0 "" --record
+rm -r build-test
+expect_lacking "one two"
+expect 1 two --share two
+[ "$(tail -n 2 two.seeds | uniq | wc -l)" = 1 ] || fail "the record has lost the seed"
+echo '// other' >daemon/node.cc
+expect_lacking "quick one two"
+echo '// changed' >daemon/node.cc
+
 echo "a skip, a smaller size, or a change during the run does not count"
 echo status=disabled >two.does
 expect 1 "one two" --full
