@@ -12,7 +12,7 @@ product_fingerprint() {
 open_ledger() {
   fingerprint=$(product_fingerprint)
   ledger=build-test/ledger/$fingerprint
-  [ -e "$ledger" ] || load_record
+  load_record
 }
 
 # The record is a copy of the ledger that can be committed, so that another machine goes on from there. Each line has the
@@ -22,7 +22,7 @@ record=tests/runner/ledger.txt
 load_record() {
   local code name contents
   [ ! -e $record ] || while read -r code name contents; do
-    [ "$code" = "$fingerprint" ] || continue
+    if [ "$code" != "$fingerprint" ] || [ -e "$ledger/${name##*/}" ] || has_passed "${name%.*}"; then continue; fi
     mkdir -p "$ledger"
     echo "$contents" >"$ledger/${name##*/}"
   done <$record
@@ -76,6 +76,9 @@ run_share() {
     [ "$(product_fingerprint)" = "$fingerprint" ]; then
     touch "$ledger/$share.passed"
     rm -f "$ledger/$share.seed"
+  elif ! is_customized && grep -qsxF "$fingerprint $share.passed" $record; then
+    rm -f "$ledger/$share.passed"
+    save_record
   fi
   [ ! -e "$results/phases.tsv" ] || cat "$results/phases.tsv" >>"$all/phases.tsv"
   find "$results" -type f ! -name phases.tsv -exec mv -t "$all" {} +

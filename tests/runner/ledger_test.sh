@@ -74,6 +74,11 @@ rm -r build-test
 expect_lacking "one two"
 expect 1 two --share two
 [ "$(tail -n 2 two.seeds | uniq | wc -l)" = 1 ] || fail "the record has lost the seed"
+echo status=fail >quick.does
+expect 1 quick
+rm -r quick.does build-test
+expect_lacking "quick one two"
+expect 0 quick
 echo '// other' >daemon/node.cc
 expect_lacking "quick one two"
 echo '// changed' >daemon/node.cc

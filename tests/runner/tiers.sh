@@ -109,7 +109,7 @@ share_lived_in() {
 }
 
 share_timed() {
-  needs "${programs[@]}" || return
+  needs "${programs[@]}" tests_timed || return
   make_releases timed d29bb0b
   CHORDFS_TEST_FULL=1 CHORDFS_TEST_TIMED=1 check timed build-test -j 1 -L '^timed$'
 }
