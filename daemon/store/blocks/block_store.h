@@ -16,7 +16,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -195,7 +197,16 @@ class BlockStore {
   awaitable<void> erase_stale_entries();
   awaitable<Result<void>> move(BlockName name, DiskNumber to, Priority priority);
   awaitable<Result<void>> update_mark(BlockName name);
-  awaitable<Result<bool>> is_on_other_disk(BlockName name, DiskNumber number);
+  /// The file that the index or the quarantine has for a block, if it lies on another disk.
+  struct OtherFile {
+    std::optional<DiskNumber> disk = {};
+    bool is_sound = false;  ///< The disk works, and the file has just been read whole.
+  };
+  awaitable<Result<OtherFile>> find_other_file(BlockName name, DiskNumber number);
+  bool is_working(DiskNumber number);
+  void add_displaced_file(DiskNumber number, const BlockName& name);
+  awaitable<void> adopt_displaced_files();
+  awaitable<Result<bool>> adopt_displaced_file(DiskNumber number, BlockName name);
   awaitable<Result<void>> enter(DiskNumber number, std::vector<BlockName> names, std::shared_ptr<std::size_t> entered);
   awaitable<Result<Part>> read(BlockName name, BlockEntry entry, std::uint32_t offset, std::uint32_t length,
                                Priority priority);
@@ -225,6 +236,10 @@ class BlockStore {
   /// These entries of the index have no file, and tallies_ does not count them. The keys are positions.
   std::map<std::string, Listed> stale_entries_;
   bool is_erasing_stale_entries_ = false;
+  /// These damaged files have lost their entry to a file of the same name on another disk. The keys are position and
+  /// disk.
+  std::map<std::pair<std::string, DiskNumber>, BlockName> displaced_files_;
+  bool is_adopting_displaced_files_ = false;
   std::optional<Duration> quarantine_time_;
   std::uint64_t quarantined_ = 0;  ///< While there are no such shards, puts and erasures do not look for them.
   std::uint64_t purges_ = 0;

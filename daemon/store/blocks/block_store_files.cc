@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t kErasuresAtOnce = 64;
 constexpr int kChecksPerReadMax = 2;
-constexpr Duration kRetryOnFullDiskEvery = 500ms;
+constexpr Duration kRetryOnFullDiskEvery = 500ms, kAdoptDisplacedEvery = 5s;
 
 Result<void> check_id(std::string_view id) {
   if (id.size() == kBlockIdBytes) return {};
@@ -401,23 +401,62 @@ awaitable<void> BlockStore::adopt_later(DiskNumber number, std::string file) {
 }
 
 /// The index alone is no proof: it may have lost the record of a move, and the file may have rotted unnoticed.
-awaitable<Result<bool>> BlockStore::is_on_other_disk(BlockName name, DiskNumber number) {
+awaitable<Result<BlockStore::OtherFile>> BlockStore::find_other_file(BlockName name, DiskNumber number) {
   CO_TRY(const auto entry, co_await find(name));
   const auto where = std::make_shared<std::optional<DiskNumber>>();
-  if (entry && !entry->damaged) *where = entry->disk;
+  if (entry) *where = entry->disk;
   if (!entry && quarantined_ > 0)
     CO_TRY_VOID(co_await disk_.read(
         [where, name](const RecordView& view) { *where = block_index::quarantine_disk(view, name); }));
-  if (!*where || *where == number || !disks_.is_readable(**where)) co_return false;
+  if (!*where || *where == number) co_return OtherFile();
+  OtherFile found{.disk = *where};
+  if (!is_working(**where) || (entry && entry->damaged)) co_return found;
   auto& other = *disks_.find(**where);
-  if (other.failure()) co_return false;
   CO_TRY(const auto sizes, co_await other.sizes_of(std::vector(1, name.file())));
   const auto length = sizes.front() ? block_length_of_file(*sizes.front()) : std::nullopt;
-  if (!length || (entry && *length != entry->length)) co_return false;
+  if (!length || (entry && *length != entry->length)) co_return found;
   const auto whole = co_await reader_.read(other, name, *length, 0, *length);
   if (!whole && !is_unreadable(whole.code())) co_return whole.error();
   if (!whole) reader_.forget(name);
-  co_return whole.has_value();
+  found.is_sound = whole.has_value();
+  co_return found;
+}
+
+bool BlockStore::is_working(DiskNumber number) {
+  return disks_.is_readable(number) && !disks_.find(number)->failure();
+}
+
+/// A disk that has failed is compared with the index as a whole when it returns.
+void BlockStore::add_displaced_file(DiskNumber number, const BlockName& name) {
+  if (!is_working(number)) return;
+  displaced_files_.try_emplace({block_index::position_of(name), number}, name);
+  if (!tasks_.stopping() && !std::exchange(is_adopting_displaced_files_, true))
+    tasks_.spawn("adopt displaced block files", adopt_displaced_files());
+}
+
+awaitable<void> BlockStore::adopt_displaced_files() {
+  while (!displaced_files_.empty()) {
+    co_await runtime_.sleep(kAdoptDisplacedEvery);
+    const auto files = std::exchange(displaced_files_, {});
+    for (const auto& [place, name] : files) {
+      const auto adopted = co_await adopt_displaced_file(place.second, name);
+      if (!adopted.value_or(false)) add_displaced_file(place.second, name);
+    }
+  }
+  is_adopting_displaced_files_ = false;
+}
+
+/// Adoption erases the file if the other one is sound, and leaves it to garbage collection if the block is gone.
+/// Otherwise it stays and this returns false, because it may have parts that the other one lacks.
+awaitable<Result<bool>> BlockStore::adopt_displaced_file(DiskNumber number, BlockName name) {
+  if (!is_working(number)) co_return false;
+  CO_TRY(const auto other, co_await find_other_file(name, number));
+  const bool is_due = !other.disk || other.is_sound;
+  if (is_due) CO_TRY_VOID(co_await adopt(number, std::vector(1, name.file())));
+  // The mark has the block repaired, and saves reading it at the next attempt.
+  CO_TRY(const auto entry, co_await find(name));
+  if (!other.is_sound && entry && !entry->damaged && is_working(entry->disk)) co_await check(name);
+  co_return is_due;
 }
 
 awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockName> names,
@@ -431,20 +470,20 @@ awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockNa
       files.push_back(name.file());
       tables.insert(name.table);
     }
-    CO_TRY(auto sizes, co_await disk.sizes_of(std::move(files)));
-    std::vector<bool> is_duplicate(names.size());
+    CO_TRY(const auto sizes, co_await disk.sizes_of(std::move(files)));
+    std::vector<OtherFile> others(names.size());
     for (std::size_t i = 0; i < names.size() && disks_.all().size() > 1; ++i) {
-      CO_TRY(is_duplicate[i], co_await is_on_other_disk(names[i], number));
+      CO_TRY(others[i], co_await find_other_file(names[i], number));
     }
     const auto surplus = std::make_shared<std::vector<std::string>>();
     CO_TRY_VOID(co_await edit(
-        [names, sizes = std::move(sizes), is_duplicate, number, surplus, entered](IndexEdit& index) {
+        [names, sizes, others, number, surplus, entered](IndexEdit& index) {
           for (std::size_t i = 0; i < names.size(); ++i) {
             const auto& size = sizes[i];
             const auto quarantined_on = index.quarantine_disk(names[i]);
             if (!size || quarantined_on == number) continue;
             const auto entry = index.find(names[i]);
-            if (is_duplicate[i]) {
+            if (others[i].is_sound) {
               surplus->push_back(names[i].file());
               continue;
             }
@@ -457,6 +496,9 @@ awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockNa
           }
         },
         Sync::yes));
+    for (std::size_t i = 0; i < names.size(); ++i)
+      if (const auto& [before, is_sound] = others[i]; before && !is_sound && sizes[i])
+        add_displaced_file(*before, names[i]);
     // A disk that is read-only keeps them.
     for (auto& file : *surplus) std::ignore = co_await disk.erase_file(std::move(file));
   }
