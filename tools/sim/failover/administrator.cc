@@ -185,12 +185,15 @@ void Administrator::check_verdict(Side& side, const Call& call, const wire::Ring
 
 awaitable<Result<void>> Administrator::check_commit(Side& side, const wire::RingSettings& settings) {
   const auto* record = find_mirror(settings, side.site.dir);
-  if (record == nullptr || record->state() != wire::Mirror::SECONDARY || !record->committed().has_snapshot() ||
-      side.differs)
+  if (record == nullptr || record->state() != wire::Mirror::SECONDARY) {
+    side.first_base.reset();
     co_return Result<void>();
+  }
+  if (!side.first_base) side.first_base = record->base().id();
+  if (!record->committed().has_snapshot() || side.differs) co_return Result<void>();
   const auto before = std::exchange(side.checked_base, record->base().id());
   // A new secondary begins with an old snapshot, and a rollback makes a copy of one.
-  const bool is_old = record->committed().at() < record->added() || record->superseded() == before;
+  const bool is_old = record->base().id() == side.first_base || record->superseded() == before;
   if (before == record->base().id() || (is_old && recoveries() > 0)) co_return Result<void>();
   const auto original = co_await other(side).site.image(record->committed().snapshot().name());
   if (original.code() == Errc::not_found) co_return Result<void>();

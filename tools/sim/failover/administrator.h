@@ -27,9 +27,10 @@ struct Side {
   HistoryWatch history = {};
   std::optional<std::uint32_t> keep = {};  ///< The administrator has last asked for this here.
   std::uint64_t checked_base = 0;
-  std::vector<Uuid> keys = {};         ///< These were issued for this side's present mirror.
-  std::vector<Uuid> former_keys = {};  ///< And these for the one before.
-  bool differs = false;                ///< `verify` has found damage, and no full copy has been made since.
+  std::optional<std::uint64_t> first_base = {};  ///< The side had this base when it became a secondary.
+  std::vector<Uuid> keys = {};                   ///< These were issued for this side's present mirror.
+  std::vector<Uuid> former_keys = {};            ///< And these for the one before.
+  bool differs = false;                          ///< `verify` has found damage, and no full copy has been made since.
   bool has_lost_snapshots = false;
   bool was_recovered = false, awaits_full_copy = false;
   int recoveries = 0;

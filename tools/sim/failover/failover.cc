@@ -200,7 +200,10 @@ class Failover {
     for (auto& one : sides_) {
       CO_TRY(const auto now, co_await one.site.settings());
       // Commits from before the recovery cannot be compared with their source any more.
-      if (const auto* mirror = find_mirror(now, one.site.dir)) one.checked_base = mirror->base().id();
+      const auto* mirror = find_mirror(now, one.site.dir);
+      if (mirror != nullptr) one.checked_base = mirror->base().id();
+      const bool is_secondary = mirror != nullptr && mirror->state() == wire::Mirror::SECONDARY;
+      one.first_base = is_secondary ? std::optional(one.checked_base) : std::nullopt;
     }
     co_return Result<void>();
   }
