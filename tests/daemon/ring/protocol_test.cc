@@ -3,6 +3,10 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
+#include <set>
+#include <vector>
+
 #include "tests/daemon/ring/world.h"
 #include "tests/sim/seeds.h"
 
@@ -424,13 +428,42 @@ TEST_P(RingProtocol, ChurnWithinTheProofsPremiseNeverBreaksTheInvariant) {
   EXPECT_GT(cluster.checks, 300U);
 }
 
+/// Remembers which nodes have ever known of each other.
+class Acquaintances {
+ public:
+  void note(Cluster& cluster) {
+    for (const int n : cluster.numbers())
+      for (const auto& peer : cluster.node(n).ring().known_peers()) {
+        const int other = static_cast<int>(peer.port()) - Cluster::at(0).port;
+        known_[n].insert(other);
+        known_[other].insert(n);
+      }
+  }
+  /// Returns those of the nodes to which no chain of acquaintances among them leads from the first.
+  std::set<int> strangers(const std::vector<int>& nodes) {
+    std::set<int> left(nodes.begin() + 1, nodes.end());
+    for (std::vector reached{nodes.front()}; !reached.empty();) {
+      const auto& others = known_[reached.back()];
+      reached.pop_back();
+      for (const int other : others)
+        if (left.erase(other) > 0) reached.push_back(other);
+    }
+    return left;
+  }
+
+ private:
+  std::map<int, std::set<int>> known_;
+};
+
 TEST_P(RingProtocol, ChurnOfAnyKindEndsIdeal) {
   Cluster cluster(seed(), 4);
   cluster.grow(6);
   std::vector<int> away;
+  Acquaintances acquaintances;
   int next = 6;
   for (int event = 0; event < 60; ++event) {
     cluster.world.run_for(cluster.world.jitter(1s, 1.0));
+    acquaintances.note(cluster);
     auto numbers = cluster.numbers();
     int n = numbers[cluster.world.below(numbers.size())];
     switch (cluster.world.below(4)) {
@@ -455,6 +488,13 @@ TEST_P(RingProtocol, ChurnOfAnyKindEndsIdeal) {
   cluster.world.run_for(40s);
   for (int n : cluster.numbers())
     if (!cluster.node(n).ring().joined()) cluster.crash(n);
+  // All members may have been replaced while a node was away. Then only an administrator can name it a peer.
+  acquaintances.note(cluster);
+  const auto numbers = cluster.numbers();
+  for (const int n : acquaintances.strangers(numbers)) {
+    cluster.crash(n);
+    cluster.resume_soon(n, {Cluster::at(numbers.front())});
+  }
   EXPECT_TRUE(well(cluster));
 }
 

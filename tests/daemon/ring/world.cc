@@ -231,14 +231,14 @@ awaitable<void> Cluster::join_task(Ring& ring, int n, int via) {
   if (!joined) join_errors_[n] = joined.error().text();
 }
 
-void Cluster::resume_soon(int n) {
+void Cluster::resume_soon(int n, std::vector<Endpoint> via) {
   auto peers = remembered_[n];
   Node& node = start(n, std::move(peers));
-  node.spawn("resume", resume_task(node.ring(), n));
+  node.spawn("resume", resume_task(node.ring(), n, std::move(via)));
 }
 
-awaitable<void> Cluster::resume_task(Ring& ring, int n) {
-  auto resumed = co_await ring.resume({});
+awaitable<void> Cluster::resume_task(Ring& ring, int n, std::vector<Endpoint> via) {
+  auto resumed = co_await ring.resume(std::move(via));
   if (!resumed) join_errors_[n] = resumed.error().text();
 }
 

@@ -131,7 +131,7 @@ class Cluster {
   /// Starts joining; see joined().
   void join_soon(int n, int via);
   /// The same identity again, with what it remembered of its peers.
-  void resume_soon(int n);
+  void resume_soon(int n, std::vector<Endpoint> via = {});
   void crash(int n);
   void leave(int n);
   /// The proof's premise: without n, every member (and every list on its way) keeps a live entry of another node, and
@@ -162,7 +162,7 @@ class Cluster {
   void check();
   Node& start(int n, std::vector<wire::Peer> peers);
   awaitable<void> join_task(Ring& ring, int n, int via);
-  awaitable<void> resume_task(Ring& ring, int n);
+  awaitable<void> resume_task(Ring& ring, int n, std::vector<Endpoint> via);
   void stop(std::unique_ptr<Node> node);
 
   int positions_;
