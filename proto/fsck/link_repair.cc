@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "proto/base/reached.h"
+#include "proto/client/whole_ring.h"
 #include "proto/fsck/record_scan.h"
 #include "proto/wire/limits.h"
 #include "proto/wire/posix/names.h"

@@ -7,6 +7,7 @@
 #include "proto/tree/admin/catalog_records.h"
 #include "proto/tree/admin/members.h"
 #include "proto/tree/records/state.h"
+#include "proto/wire/features.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
 

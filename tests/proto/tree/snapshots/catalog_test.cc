@@ -6,6 +6,7 @@
 #include "proto/tree/admin/snapshot_catalog.h"
 #include "proto/tree/records/keys.h"
 #include "proto/tree/records/state.h"
+#include "proto/wire/features.h"
 #include "proto/wire/mirrors.h"
 #include "proto/wire/settings.h"
 
