@@ -45,6 +45,8 @@ namespace {
 constexpr Duration kAskAgainAfter = 1s;
 /// Most blocks that wait for the disk cache are also in the memory cache, with which they share their bytes.
 constexpr std::uint64_t kCachePerQueuedByte = 4;
+/// A user who asks for a smaller cache cares more for memory than for speed.
+constexpr std::uint64_t kHugePagesFromCacheBytes = 64U << 20;
 
 std::string joined(const std::vector<Endpoint>& endpoints) {
   std::string all;
@@ -307,6 +309,7 @@ int main(int argc, char** argv) {
   if (auto* exit = std::get_if<Exit>(&parsed)) return exit_code(*exit, caller);
   auto& options = std::get<Options>(parsed);
   options.write_back = uses_write_back(options);
+  if (options.cache_bytes < kHugePagesFromCacheBytes) disable_huge_pages();
   if (Keeper::is_replacement()) return keep(options, Launch::go_on(), argv);
   if (options.nothing) return exit_code(Exit::ok, caller);
   // The server need not know of the kernel's flags: if the mount is read-only, the kernel itself refuses to write.

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <sys/auxv.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 
 // What jemalloc reads of a program that is linked with it, before main().
@@ -62,6 +63,10 @@ void give_back_memory() {
   if (mallctl) mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
 }
 }  // namespace
+
+void disable_huge_pages() {
+  prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
+}
 
 std::uint64_t memory_held() {
   if (!mallctl) return 0;

@@ -12,6 +12,10 @@ namespace chordfs {
 /// allocate little defines this function to return true. It is called before any constructor has run.
 bool shares_one_arena();
 
+/// Turns huge pages off for this process and its children. They make streams faster, but a heap that is only partly
+/// used then takes about 15 MiB more.
+void disable_huge_pages();
+
 /// For who reads and writes streams: as long as the program is busy it keeps the memory that it has freed, because the
 /// kernel would have to clear each page anew for the next block. It gives the memory back once it has had little to do
 /// for a while. Never returns.

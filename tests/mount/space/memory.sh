@@ -8,6 +8,8 @@ files=${CHORDFS_MEMORY_FILES:-600} rounds=${CHORDFS_MEMORY_ROUNDS:-6}
 start_ring a
 mount_options=(--cache-size 16M)
 mount_ring small a
+# With huge pages the bound below is exceeded only now and then, on a busy machine.
+grep -qP '^THP_enabled:\t0' "/proc/$(server_of small)/status" || fail "a mount with a small cache uses huge pages"
 mkdir "$(at small)/work"
 python3 "$here/space/memory.py" "$(at small)/work" "$(server_of small)" "$files" "$rounds" >"$work/rounds" || fail "the rounds"
 sed 's/^/      KiB held, KiB at most: /' "$work/rounds"
