@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <vector>
@@ -439,16 +440,17 @@ class Acquaintances {
         known_[other].insert(n);
       }
   }
-  /// Returns those of the nodes to which no chain of acquaintances among them leads from the first.
-  std::set<int> strangers(const std::vector<int>& nodes) {
-    std::set<int> left(nodes.begin() + 1, nodes.end());
-    for (std::vector reached{nodes.front()}; !reached.empty();) {
-      const auto& others = known_[reached.back()];
-      reached.pop_back();
-      for (const int other : others)
-        if (left.erase(other) > 0) reached.push_back(other);
+  /// Returns the largest group of these nodes that chains of acquaintances among them link.
+  std::vector<int> largest_group(const std::vector<int>& nodes) {
+    std::vector<int> largest;
+    for (std::set left(nodes.begin(), nodes.end()); !left.empty();) {
+      std::vector group{left.extract(left.begin()).value()};
+      for (size_t i = 0; i < group.size(); ++i)
+        for (const int other : known_[group[i]])
+          if (left.erase(other) > 0) group.push_back(other);
+      if (group.size() > largest.size()) largest = std::move(group);
     }
-    return left;
+    return largest;
   }
 
  private:
@@ -490,10 +492,11 @@ TEST_P(RingProtocol, ChurnOfAnyKindEndsIdeal) {
     if (!cluster.node(n).ring().joined()) cluster.crash(n);
   // All members may have been replaced while a node was away. Then only an administrator can name it a peer.
   acquaintances.note(cluster);
-  const auto numbers = cluster.numbers();
-  for (const int n : acquaintances.strangers(numbers)) {
+  const auto group = acquaintances.largest_group(cluster.numbers());
+  for (const int n : cluster.numbers()) {
+    if (std::ranges::contains(group, n)) continue;
     cluster.crash(n);
-    cluster.resume_soon(n, {Cluster::at(numbers.front())});
+    cluster.resume_soon(n, {Cluster::at(group.front())});
   }
   EXPECT_TRUE(well(cluster));
 }
