@@ -4,6 +4,8 @@
 // tests/sim/INVARIANTS.md.
 #include <gmock/gmock.h>
 
+#include <print>
+
 #include "proto/state/defects.h"
 #include "tests/sim/scenario_test.h"
 
@@ -32,8 +34,9 @@ TEST_P(Planted, IsFound) {
   const auto [defect, first, judges, scenario] = GetParam();
   for (auto seed = first; seed < first + kSeedsMax; ++seed) {
     const auto report = find_scenario(scenario)->run({.seed = seed, .nodes = {}});
-    for (const auto& violation : report.violations)
-      if (testing::Value(violation, testing::ContainsRegex(judges))) return;
+    if (!testing::Value(report.violations, testing::Contains(testing::ContainsRegex(judges)))) continue;
+    if (seed != first) std::println("{} is now first found by seed {}", name_of(defect), seed);
+    return;
   }
   ADD_FAILURE() << "not found: chordfs-sim run " << scenario << " --seed " << first << " --seeds " << kSeedsMax
                 << " --plant " << name_of(defect);
@@ -95,7 +98,7 @@ constexpr Plant kPlants[] = {
     {Defect::retire_erases_blocks, 1, "P2", "placement"},
     {Defect::put_acknowledged_early, 1, "P1", "placement"},
     {Defect::miss_against_flow, 55, "P3", "placement"},
-    {Defect::miss_not_confirmed, 1, "P3", "placement"},
+    {Defect::miss_not_confirmed, 6, "P3", "placement"},
     {Defect::drop_without_tombstone, 1, "P8", "placement"},
     {Defect::moving_counted_twice, 1, "P10", "placement"},
     {Defect::coded_put_acknowledged_at_k, 1, "P1:", "coding"},

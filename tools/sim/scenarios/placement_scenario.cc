@@ -432,20 +432,34 @@ class PlacementScenario {
         });
   }
 
-  /// One node hears clients and some nodes, but not all leaders, while the blocks move on.
+  /// The blocks move on while one node is cut off from some leaders, and again while it is frozen.
   void old_table() {
     auto& deaf = ring_.host(any_node());
+    auto& network = ring_.world().network();
+    const auto move_blocks = [this] {
+      for (const auto node : ring_.serving_nodes()) reweigh(node);
+      ring_.world().run_for(7s);
+    };
+    const auto ask_deaf = [&](FileSystem& files) { return ask_node(ring_client_of(files), deaf.endpoint()); };
     under_load(true, [&] {
       for (int round = 0; round < 3; ++round) {
-        for (const auto node : ring_.serving_nodes()) reweigh(node);
-        ring_.world().run_for(7s);
+        move_blocks();
         for (const auto node : ring_.serving_nodes())
           if (&ring_.host(node) != &deaf && ring_.node(node)->arcs()->leads(1))
-            ring_.world().network().cut_both(deaf, ring_.host(node));
+            network.cut_both(deaf, ring_.host(node));
       }
     });
-    visitors_[0]->run([&](FileSystem& files) { return ask_node(ring_client_of(files), deaf.endpoint()); });
-    ring_.world().network().heal();
+    visitors_[0]->run(ask_deaf);
+    network.heal();
+    settle();
+    // Relays may have brought it the new tables. A frozen node gets none, and still takes the others for reachable.
+    deaf.pause();
+    move_blocks();
+    move_blocks();
+    visitors_[0]->begin(ask_deaf);
+    ring_.world().run_for(10ms);
+    deaf.resume();
+    visitors_[0]->wait();
   }
 
   /// A node loses its buckets and gets them back, while some reads of its index stall for the whole time.
