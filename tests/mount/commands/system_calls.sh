@@ -45,10 +45,12 @@ budget() {
 on_mount() { top=$(at m)/work python3 "$here/commands/counts.py" call "$calls" "$1"; }
 
 strace -o /dev/null true || skip "strace is not permitted here"
-traced rest sleep 2
+# In its first seconds a ring is twice as busy as later, and so too much would be subtracted.
+sleep "$(sized 0 8)"
+traced rest sleep "$(sized 2 5)"
 traced entries on_mount 'os.fchmod(3, 0o600 + i % 2)' 3<"$(at m)/work/file"
 budget "syncs for an entry" "$(each entries 'sync[(].*/records/')" 1 3.1
-budget "system calls for an entry" "$(each entries .)" 0 60
+budget "system calls for an entry" "$(each entries .)" 0 80
 
 traced blocks on_mount 'open(f"{i}.o", "wb").write(bytes(30000))'
 budget "syncs of a small block's file on three nodes" "$(each blocks 'sync[(].*/blocks/../')" 1 3.1
