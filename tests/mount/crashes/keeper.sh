@@ -145,11 +145,16 @@ if [ -z "${CHORDFS_TEST_BRIEF-}" ]; then
   step "a mount whose processes are all killed fails its programs' calls"
 fi
 
-crash() { pkill -SEGV -P "${mount_pid[other]}" || true; gone "${mount_pid[other]}"; }
+has_given_up() { grep -q 'have crashed in a row' "$work/log/mount-other.1.log"; }
+crash() {
+  # A child that the keeper has after giving up is the tracer of LeakSanitizer, which would report the signal.
+  if server=$(server_of other) && ! has_given_up; then kill -s SEGV "$server" 2>/dev/null || true; fi
+  gone "${mount_pid[other]}"
+}
 wait_until "the keeper gives up" 120 crash
 if wait "${mount_pid[other]}"; then fail "a keeper that gave up ends with 0"; fi
 unset 'mount_pid[other]'
-grep -q 'have crashed in a row' "$work/log/mount-other.1.log" || fail "the log does not say why"
+has_given_up || fail "the log does not say why"
 must_fail "a listing of a mount without a server" ls "$(at other)"
 wait_until "fusermount3 -u other" 60 unmounted other
 step "servers that crash at once are not started for ever"
