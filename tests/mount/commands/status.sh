@@ -145,7 +145,9 @@ ends_with 1 "$(peer b) +down" status
 ends_with 1 "^DEGRADED: $(peer b) is down" status
 ends_with 1 "^WARN  $(peer b) is down$" doctor
 fails_saying 'is down but not evicted yet' chordfs forget "$(peer b)"
-ends_with 1 '^you can lose no node now: [0-9]+ arcs? would be left without a majority$' status
+# While the arcs that b led elect a leader, status reports that instead.
+wait_until "the elections end" 60 says '^you can lose no node now: [0-9]+ arcs? would be left without a majority$' status
+is "the exit code of status" "$code" 1
 fails_saying 'NODE is required' chordfs can-stop
 ends_with 1 "cannot stop: [0-9]+ arcs would be without a majority; wait for $(peer b)" can-stop "$(peer a)"
 wait_until "the others have noticed that b is silent" 60 says 'is down already' can-stop "$(peer b)" --via "$(peer a)"
