@@ -12,11 +12,11 @@ SOLO_SEEDS = 50
 
 
 class Campaign:
-    """Several threads may call test(). `seconds` has the time of each case that has passed, and is updated."""
+    """Several threads may call test() and retest(). `seconds` has the time of each case that has passed, and is updated."""
 
-    def __init__(self, mutants, seconds, report):
+    def __init__(self, mutants, seconds, last_kills, report):
         self.alive = frozenset(mutants)
-        self.seconds, self.report = seconds, report
+        self.seconds, self.last_kills, self.report = seconds, last_kills, report
         self.killers = {}
         self.reached = collections.Counter()
         self.unusable = []  # The names of the cases that fail without a mutant, or are skipped.
@@ -28,7 +28,17 @@ class Campaign:
         with self.lock:
             solo = set(self.solo) if case.stage == "swarm" else set()
             self.solo -= collections.Counter(solo)
-        groups, reached, is_sound = [self.alive - solo, *({name} for name in solo)], set(), False
+        reached = self.run_groups(case, [self.alive - solo, *({name} for name in solo)])
+        with self.lock:
+            self.reached.update(reached)
+
+    def retest(self, case):
+        """Runs the case with each mutant that it killed last time, which saves the search."""
+        self.run_groups(case, [{name} for name in self.last_kills.by(case.name)])
+
+    def run_groups(self, case, groups):
+        """Returns the mutants that the case has reached, or none if it fails without them too."""
+        reached, is_sound = set(), False
         while groups:
             if not (group := self.alive & groups.pop()):
                 continue
@@ -37,10 +47,9 @@ class Campaign:
             if outcome.code == 0:
                 continue
             if not (is_sound := is_sound or self.passes_without_mutants(case)):
-                return
+                return set()
             groups += self.blame(case, group, outcome)
-        with self.lock:
-            self.reached.update(reached)
+        return reached
 
     def run(self, case, mutants):
         known = self.seconds.get(case.name)
@@ -88,4 +97,5 @@ class Campaign:
             if mutant in self.alive:
                 self.alive -= {mutant}
                 self.killers[mutant] = case.name + (", which hangs" if failure.code == TIMED_OUT else "")
+                self.last_kills.record(mutant, case.name)
                 self.report(f"killed {mutant}: {self.killers[mutant]}", failure)

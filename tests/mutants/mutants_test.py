@@ -1,9 +1,12 @@
 """Tests the group testing with made-up cases, and the patching with made-up files."""
+import pathlib
+import tempfile
 import unittest
 
 import patching
 from campaign import Campaign
 from cases import Outcome
+from last_kills import LastKills
 
 MUTANTS = [f"m{number:02}" for number in range(32)]
 
@@ -19,10 +22,16 @@ class FakeCase:
         return Outcome(int(bool(self.fails(mutants))), self.reaches & mutants)
 
 
+def campaign_in(folder):
+    last_kills = LastKills(MUTANTS, pathlib.Path(folder, "committed"), pathlib.Path(folder, "latest"))
+    return Campaign(MUTANTS, {}, last_kills, lambda *_: None)
+
+
 def campaign_of(*cases):
-    campaign = Campaign(MUTANTS, {}, lambda *_: None)
-    for case in cases:
-        campaign.test(case)
+    with tempfile.TemporaryDirectory() as folder:
+        campaign = campaign_in(folder)
+        for case in cases:
+            campaign.test(case)
     return campaign
 
 
@@ -62,6 +71,25 @@ class GroupTesting(unittest.TestCase):
         together = FakeCase(lambda on: {"m02", "m20"} <= on)
         self.assertEqual(campaign_of(together).killers, {})
         self.assertEqual(set(campaign_of(together, FakeCase(lambda on: on == {"m20"})).killers), {"m20"})
+
+
+class Resuming(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def test_a_later_campaign_repeats_a_kill_without_searching(self):
+        campaign_in(self.folder).test(FakeCase(lambda on: "m07" in on))
+        later, case = campaign_in(self.folder), FakeCase(lambda on: "m07" in on)
+        later.retest(case)
+        self.assertEqual(later.killers, {"m07": "fake"})
+        self.assertEqual(case.runs, [{"m07"}, set(), {"m07"}])
+
+    def test_a_recorded_kill_counts_only_if_it_happens_again(self):
+        (self.folder / "committed").write_text("m07 fake\nm08 fake\nremoved fake\n")
+        campaign = campaign_in(self.folder)
+        campaign.retest(FakeCase(lambda on: "m08" in on))
+        self.assertEqual(campaign.alive, set(MUTANTS) - {"m08"})
+        self.assertNotIn("removed", (self.folder / "latest").read_text())
 
 
 def patched(text, **hunks):

@@ -22,6 +22,7 @@ import cases  # noqa: E402
 import patching  # noqa: E402
 import workspace  # noqa: E402
 from campaign import Campaign  # noqa: E402
+from last_kills import LastKills  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COPY = ROOT / "build-mutants"
@@ -57,10 +58,10 @@ class Progress:
         print(f"{time.monotonic() - self.begun:5.0f} s  {text}\n", end="", flush=True)
 
 
-def run_stages(campaign, chosen, jobs):
+def run_stages(campaign, test, chosen, jobs):
     for stage in cases.STAGES:
         batch = [case for case in chosen if case.stage == stage]
-        if not batch or not campaign.alive:
+        if not batch or not campaign.alive or campaign.is_stopped:
             continue
         if stage != "swarm":
             batch.sort(key=lambda case: campaign.seconds.get(case.name, 0))
@@ -68,7 +69,7 @@ def run_stages(campaign, chosen, jobs):
         # Mount tests spend much of their time waiting.
         with concurrent.futures.ThreadPoolExecutor(2 * jobs if stage == "mount" else jobs) as pool:
             try:
-                list(pool.map(campaign.test, batch))
+                list(pool.map(test, batch))
             except InterruptedError:
                 return
 
@@ -114,10 +115,13 @@ def main(options):
         report(f"no test matches {options.tests.pattern}")
         return 2
     times = pathlib.Path("seconds.json")
-    campaign = Campaign(options.mutants or patches, json.loads(times.read_text()) if times.exists() else {}, report)
+    last_kills = LastKills(patches, ROOT / "tests/mutants/killers.txt", pathlib.Path("killers.txt"))
+    campaign = Campaign(options.mutants or patches, json.loads(times.read_text()) if times.exists() else {}, last_kills, report)
     for number in signal.SIGINT, signal.SIGTERM:
         signal.signal(number, lambda *_: stop(campaign))
-    run_stages(campaign, chosen + cases.swarm(options.first_seed, options.seeds), options.jobs)
+    chosen += cases.swarm(options.first_seed, options.seeds)
+    run_stages(campaign, campaign.retest, [case for case in chosen if last_kills.by(case.name)], options.jobs)
+    run_stages(campaign, campaign.test, chosen, options.jobs)
     times.write_text(json.dumps(campaign.seconds))
     print_summary(campaign, patches)
     return int(bool(campaign.alive))
