@@ -34,13 +34,14 @@ std::size_t count_fragments(const auto& extents) {
   return fragments;
 }
 
+/// Counts from the end, which has just been read. The map before the start of a stream need not be cached.
 std::size_t count_cached_fragments(const InodeState& inode, RangeSet::Range range) {
   std::size_t fragments = 0;
-  for (auto from = range.from; from < range.to;) {
-    const auto piece = inode.contents.piece(from, inode.attr.size());
+  for (auto to = range.to; to > range.from;) {
+    const auto piece = inode.contents.piece(to - 1, inode.attr.size());
     if (!piece || piece->record) break;
-    fragments += count_fragments(piece->overlapping(from, range.to));
-    from = piece->to;
+    fragments += count_fragments(piece->overlapping(range.from, to));
+    to = piece->from;
   }
   return fragments;
 }

@@ -102,6 +102,23 @@ TEST_F(Fragments, TheSecondPassTakesFewRequestsAndChangesNothing) {
   EXPECT_EQ(attributes().version(), after.version());
 }
 
+TEST_F(Fragments, AreRewrittenFromTheStartAfterASmallFirstRead) {
+  bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
+    CO_TRY(const auto opened, co_await files.open(image(), 0, Access::read_only));
+    // The kernel's read-ahead begins small, and doubles.
+    for (std::size_t at = 0, size = 4 * kPageBytes; at < kImageMebibytes * kMebibyte;
+         size = std::min(2 * size, kRequest)) {
+      CO_TRY_VOID(co_await files.read(opened.handle, at, size));
+      at += size;
+    }
+    co_await files.release(opened.handle);
+    co_return Result<void>();
+  });
+  bed().wait(10s);
+  remount();
+  EXPECT_LE(pass(), 2);
+}
+
 TEST_F(Fragments, AreRewrittenByTheMountThatHasJustMadeTheFile) {
   const auto fresh = bed().make_directory(dir(), "new");
   bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
