@@ -40,7 +40,9 @@ uid_t Operations::recent_uid(const Request& request) {
 
 bool Operations::is_root(const Request& request) {
   // The thread may have just dropped its privileges.
-  return owners().same() && recent_uid(request) == 0 && uid_of(request.process(), request.sent_uid()) == 0;
+  if (const auto* known = users_.find(request.process()); known != nullptr && known->first == 0)
+    users_.erase(request.process());
+  return owners().same() && recent_uid(request) == 0;
 }
 
 awaitable<Caller> Operations::caller_of(const Request& request) {
