@@ -47,11 +47,12 @@ class Fragments : public testing::Test {
     co_await files.release(opened.handle);
     co_return Result<void>();
   }
-  awaitable<Result<void>> read_image(FileSystem& files) {
+  /// The requests begin with `size` and double up to `kRequest`, like those of the kernel's read-ahead.
+  awaitable<Result<void>> read_image(FileSystem& files, std::size_t size = kRequest) {
     CO_TRY(const auto opened, co_await files.open(image_, 0, Access::read_only));
-    for (std::size_t at = 0; at < contents_.size(); at += kRequest) {
-      CO_TRY(const auto bytes, co_await files.read(opened.handle, at, kRequest));
-      EXPECT_TRUE(bytes.view() == std::string_view(contents_).substr(at, kRequest)) << at;
+    for (std::size_t at = 0; at < contents_.size(); at += size, size = std::min(2 * size, kRequest)) {
+      CO_TRY(const auto bytes, co_await files.read(opened.handle, at, size));
+      EXPECT_TRUE(bytes.view() == std::string_view(contents_).substr(at, size)) << at;
     }
     co_await files.release(opened.handle);
     co_return Result<void>();
@@ -103,17 +104,7 @@ TEST_F(Fragments, TheSecondPassTakesFewRequestsAndChangesNothing) {
 }
 
 TEST_F(Fragments, AreRewrittenFromTheStartAfterASmallFirstRead) {
-  bed().run([&](FileSystem& files) -> awaitable<Result<void>> {
-    CO_TRY(const auto opened, co_await files.open(image(), 0, Access::read_only));
-    // The kernel's read-ahead begins small, and doubles.
-    for (std::size_t at = 0, size = 4 * kPageBytes; at < kImageMebibytes * kMebibyte;
-         size = std::min(2 * size, kRequest)) {
-      CO_TRY_VOID(co_await files.read(opened.handle, at, size));
-      at += size;
-    }
-    co_await files.release(opened.handle);
-    co_return Result<void>();
-  });
+  bed().run([&](FileSystem& files) { return read_image(files, 4 * kPageBytes); });
   bed().wait(10s);
   remount();
   EXPECT_LE(pass(), 2);
