@@ -10,6 +10,6 @@ chordfs_library(chordfs_store
 chordfs_library(chordfs_block_store
   SOURCES blocks/block_disk.cc blocks/block_file.cc blocks/block_index.cc blocks/block_reader.cc blocks/block_store.cc
     blocks/block_store_files.cc blocks/disk_commands.cc blocks/disk_marker.cc blocks/disks.cc blocks/io_scheduler.cc blocks/reed_solomon.cc
-    blocks/block_store_quarantine.cc blocks/tombstones.cc
+    blocks/block_store_adoption.cc blocks/block_store_quarantine.cc blocks/tombstones.cc
     upkeep/disk_balancer.cc upkeep/scrubber.cc blocks/disk_writes.cc blocks/write_throttle.cc
   DEPENDS chordfs_rpc chordfs_state chordfs_store chordfs_wire)

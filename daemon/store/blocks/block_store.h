@@ -109,8 +109,8 @@ class BlockStore {
   }
   /// Moves a block to another disk: copy, sync, change the entry, erase.
   awaitable<Result<void>> relocate(BlockName name, DiskNumber to, Priority priority);
-  /// Enters the files of a disk that the index lacks, and erases those that it has on another disk. Returns how many of
-  /// the files have an entry afterwards.
+  /// Enters the files of a disk that the index lacks, and erases those of which it has a sound copy on another disk.
+  /// Returns how many of the files have an entry afterwards.
   awaitable<Result<std::size_t>> adopt(DiskNumber number, std::vector<std::string> files);
   /// Reads the block, and sets or clears its mark of damage.
   awaitable<void> check(BlockName name);
@@ -167,6 +167,12 @@ class BlockStore {
 
  private:
   static constexpr std::size_t kRecentEntriesMax = 8192;
+  static constexpr Duration kRetryOnFullDiskEvery = 500ms;
+
+  /// Returns true if a read has failed because of the file, rather than the node.
+  static bool is_unreadable(Errc code) {
+    return code == Errc::no_block || code == Errc::corrupt || code == Errc::io_error;
+  }
 
   class Lock;
   awaitable<Lock> lock(std::vector<BlockName> names);
@@ -184,7 +190,6 @@ class BlockStore {
   /// Returns true if these very bytes are held. The caller has the lock. Errors: exists.
   awaitable<Result<bool>> is_written(BlockName name, BlockHeader header, Priority priority);
   awaitable<Result<void>> write(BlockName name, Bytes contents, BlockHeader header, Priority priority);
-  awaitable<void> adopt_later(DiskNumber number, std::string file);
   awaitable<Result<void>> write_to(BlockDisk& disk, BlockName name, Bytes contents, BlockHeader header,
                                    Priority priority);
   awaitable<Result<void>> remove(std::vector<BlockName> names, Tombstone tombstone, Disposal disposal);
@@ -197,19 +202,35 @@ class BlockStore {
   awaitable<void> erase_stale_entries();
   awaitable<Result<void>> move(BlockName name, DiskNumber to, Priority priority);
   awaitable<Result<void>> update_mark(BlockName name);
-  /// The file that the index or the quarantine has for a block, if it lies on another disk.
-  struct OtherFile {
-    std::optional<DiskNumber> disk = {};
-    bool is_sound = false;  ///< The disk works, and the file has just been read whole.
-  };
-  awaitable<Result<OtherFile>> find_other_file(BlockName name, DiskNumber number);
-  bool is_working(DiskNumber number);
-  void add_displaced_file(DiskNumber number, const BlockName& name);
-  awaitable<void> adopt_displaced_files();
-  awaitable<Result<bool>> adopt_displaced_file(DiskNumber number, BlockName name);
-  awaitable<Result<void>> enter(DiskNumber number, std::vector<BlockName> names, std::shared_ptr<std::size_t> entered);
   awaitable<Result<Part>> read(BlockName name, BlockEntry entry, std::uint32_t offset, std::uint32_t length,
                                Priority priority);
+
+  // block_store_adoption.cc
+  /// The file that the index or the quarantine has for a block. One in the quarantine has no entry.
+  struct IndexedFile {
+    std::optional<DiskNumber> disk = {};
+    std::optional<BlockEntry> entry = {};
+
+    friend bool operator==(const IndexedFile&, const IndexedFile&) = default;
+  };
+  enum class FileState : std::uint8_t { missing, unreadable, sound };
+  /// What becomes of a file that has no entry.
+  enum class Adoption : std::uint8_t { enter, erase, defer };
+  /// A file without an entry, whose block has an indexed file on another disk.
+  struct Duplicate {
+    BlockName name;
+    IndexedFile indexed = {};  ///< As of the last attempt to adopt the duplicate.
+    Duration backoff = {};
+    Time retry_at = {};
+  };
+  awaitable<void> adopt_later(DiskNumber number, std::string file);
+  bool is_working(DiskNumber number);
+  awaitable<Result<IndexedFile>> find_indexed_file(BlockName name);
+  awaitable<Result<FileState>> examine(DiskNumber number, BlockName name, std::optional<BlockEntry> entry);
+  awaitable<Result<Adoption>> decide_adoption(DiskNumber number, BlockName name, IndexedFile indexed);
+  awaitable<Result<void>> enter(DiskNumber number, std::vector<BlockName> names, std::shared_ptr<std::size_t> entered);
+  void add_duplicate(DiskNumber number, const BlockName& name);
+  awaitable<void> adopt_duplicates();
 
   // block_store_quarantine.cc
   awaitable<Result<void>> load_quarantine();
@@ -236,10 +257,8 @@ class BlockStore {
   /// These entries of the index have no file, and tallies_ does not count them. The keys are positions.
   std::map<std::string, Listed> stale_entries_;
   bool is_erasing_stale_entries_ = false;
-  /// These damaged files have lost their entry to a file of the same name on another disk. The keys are position and
-  /// disk.
-  std::map<std::pair<std::string, DiskNumber>, BlockName> displaced_files_;
-  bool is_adopting_displaced_files_ = false;
+  std::map<std::pair<std::string, DiskNumber>, Duplicate> duplicates_;  ///< The keys are position and disk.
+  bool is_adopting_duplicates_ = false;
   std::optional<Duration> quarantine_time_;
   std::uint64_t quarantined_ = 0;  ///< While there are no such shards, puts and erasures do not look for them.
   std::uint64_t purges_ = 0;

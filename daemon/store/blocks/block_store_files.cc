@@ -16,7 +16,6 @@ namespace {
 
 constexpr std::size_t kErasuresAtOnce = 64;
 constexpr int kChecksPerReadMax = 2;
-constexpr Duration kRetryOnFullDiskEvery = 500ms, kAdoptDisplacedEvery = 5s;
 
 Result<void> check_id(std::string_view id) {
   if (id.size() == kBlockIdBytes) return {};
@@ -25,10 +24,6 @@ Result<void> check_id(std::string_view id) {
 
 bool is_small(std::size_t length) {
   return block_header_bytes(length) + length <= Disk::kSmallFileBytesMax;
-}
-
-bool is_unreadable(Errc code) {
-  return code == Errc::no_block || code == Errc::corrupt || code == Errc::io_error;
 }
 
 /// Only repairs and conversions to a code may use the space that is kept free.
@@ -369,140 +364,6 @@ awaitable<Result<void>> BlockStore::update_mark(BlockName name) {
         Sync::no));
   }
   changed_(name.table);
-  co_return Result<void>();
-}
-
-// ---- Files without an entry ----
-
-awaitable<Result<std::size_t>> BlockStore::adopt(DiskNumber number, std::vector<std::string> files) {
-  const auto names = std::make_shared<std::vector<BlockName>>();
-  for (const auto& file : files)
-    if (auto name = BlockName::parse(file)) names->push_back(*std::move(name));
-  if (names->empty()) co_return std::size_t{0};
-  const auto entered = std::make_shared<std::size_t>();
-  CO_TRY_VOID(co_await disk_.read([names, number, entered](const RecordView& view) {
-    std::erase_if(*names, [&](const BlockName& name) {
-      const auto entry = block_index::find(view, name);
-      if (entry && entry->disk == number) ++*entered;
-      return entry ? entry->disk == number : block_index::quarantine_disk(view, name) == number;
-    });
-  }));
-  if (!names->empty()) CO_TRY_VOID(co_await to_the_end(enter(number, std::move(*names), entered)));
-  co_return *entered;
-}
-
-/// Garbage collection walks the index, so a file without an entry would stay until the next start.
-awaitable<void> BlockStore::adopt_later(DiskNumber number, std::string file) {
-  for (auto code = Errc::disk_full; code == Errc::disk_full;) {
-    co_await runtime_.sleep(kRetryOnFullDiskEvery);
-    if (!disks_.is_readable(number)) co_return;
-    code = (co_await adopt(number, std::vector(1, file))).code();
-  }
-}
-
-/// The index alone is no proof: it may have lost the record of a move, and the file may have rotted unnoticed.
-awaitable<Result<BlockStore::OtherFile>> BlockStore::find_other_file(BlockName name, DiskNumber number) {
-  CO_TRY(const auto entry, co_await find(name));
-  const auto where = std::make_shared<std::optional<DiskNumber>>();
-  if (entry) *where = entry->disk;
-  if (!entry && quarantined_ > 0)
-    CO_TRY_VOID(co_await disk_.read(
-        [where, name](const RecordView& view) { *where = block_index::quarantine_disk(view, name); }));
-  if (!*where || *where == number) co_return OtherFile();
-  OtherFile found{.disk = *where};
-  if (!is_working(**where) || (entry && entry->damaged)) co_return found;
-  auto& other = *disks_.find(**where);
-  CO_TRY(const auto sizes, co_await other.sizes_of(std::vector(1, name.file())));
-  const auto length = sizes.front() ? block_length_of_file(*sizes.front()) : std::nullopt;
-  if (!length || (entry && *length != entry->length)) co_return found;
-  const auto whole = co_await reader_.read(other, name, *length, 0, *length);
-  if (!whole && !is_unreadable(whole.code())) co_return whole.error();
-  if (!whole) reader_.forget(name);
-  found.is_sound = whole.has_value();
-  co_return found;
-}
-
-bool BlockStore::is_working(DiskNumber number) {
-  return disks_.is_readable(number) && !disks_.find(number)->failure();
-}
-
-/// A disk that has failed is compared with the index as a whole when it returns.
-void BlockStore::add_displaced_file(DiskNumber number, const BlockName& name) {
-  if (!is_working(number)) return;
-  displaced_files_.try_emplace({block_index::position_of(name), number}, name);
-  if (!tasks_.stopping() && !std::exchange(is_adopting_displaced_files_, true))
-    tasks_.spawn("adopt displaced block files", adopt_displaced_files());
-}
-
-awaitable<void> BlockStore::adopt_displaced_files() {
-  while (!displaced_files_.empty()) {
-    co_await runtime_.sleep(kAdoptDisplacedEvery);
-    const auto files = std::exchange(displaced_files_, {});
-    for (const auto& [place, name] : files) {
-      const auto adopted = co_await adopt_displaced_file(place.second, name);
-      if (!adopted.value_or(false)) add_displaced_file(place.second, name);
-    }
-  }
-  is_adopting_displaced_files_ = false;
-}
-
-/// Adoption erases the file if the other one is sound, and leaves it to garbage collection if the block is gone.
-/// Otherwise it stays and this returns false, because it may have parts that the other one lacks.
-awaitable<Result<bool>> BlockStore::adopt_displaced_file(DiskNumber number, BlockName name) {
-  if (!is_working(number)) co_return false;
-  CO_TRY(const auto other, co_await find_other_file(name, number));
-  const bool is_due = !other.disk || other.is_sound;
-  if (is_due) CO_TRY_VOID(co_await adopt(number, std::vector(1, name.file())));
-  // The mark has the block repaired, and saves reading it at the next attempt.
-  CO_TRY(const auto entry, co_await find(name));
-  if (!other.is_sound && entry && !entry->damaged && is_working(entry->disk)) co_await check(name);
-  co_return is_due;
-}
-
-awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockName> names,
-                                          std::shared_ptr<std::size_t> entered) {
-  auto& disk = *disks_.find(number);
-  std::set<TableId> tables;
-  {
-    const auto locked = co_await lock(names);
-    std::vector<std::string> files;
-    for (const auto& name : names) {
-      files.push_back(name.file());
-      tables.insert(name.table);
-    }
-    CO_TRY(const auto sizes, co_await disk.sizes_of(std::move(files)));
-    std::vector<OtherFile> others(names.size());
-    for (std::size_t i = 0; i < names.size() && disks_.all().size() > 1; ++i) {
-      CO_TRY(others[i], co_await find_other_file(names[i], number));
-    }
-    const auto surplus = std::make_shared<std::vector<std::string>>();
-    CO_TRY_VOID(co_await edit(
-        [names, sizes, others, number, surplus, entered](IndexEdit& index) {
-          for (std::size_t i = 0; i < names.size(); ++i) {
-            const auto& size = sizes[i];
-            const auto quarantined_on = index.quarantine_disk(names[i]);
-            if (!size || quarantined_on == number) continue;
-            const auto entry = index.find(names[i]);
-            if (others[i].is_sound) {
-              surplus->push_back(names[i].file());
-              continue;
-            }
-            ++*entered;
-            if (entry && entry->disk == number) continue;
-            if (quarantined_on) index.end_quarantine(names[i]);
-            const auto length = block_length_of_file(*size);
-            index.set(names[i], BlockEntry{.length = length.value_or(0), .disk = number, .damaged = !length});
-            index.set_unconfirmed(names[i], true);
-          }
-        },
-        Sync::yes));
-    for (std::size_t i = 0; i < names.size(); ++i)
-      if (const auto& [before, is_sound] = others[i]; before && !is_sound && sizes[i])
-        add_displaced_file(*before, names[i]);
-    // A disk that is read-only keeps them.
-    for (auto& file : *surplus) std::ignore = co_await disk.erase_file(std::move(file));
-  }
-  for (const auto table : tables) changed_(table);
   co_return Result<void>();
 }
 

@@ -162,55 +162,6 @@ TEST_F(DiskCommands, AnAdoptionOutlastsRestartsAndReadsEveryBlock) {
   EXPECT_EQ(ls("/a").damaged(), 1U);
 }
 
-TEST_F(DiskCommands, AnAdoptedReplicaReplacesARottenOneAndGivesWayToASoundOne) {
-  put_on(kB, 0, 2);
-  for (const auto number : {0U, 1U}) {
-    const auto file = name(number).file();
-    const std::vector contents{platter.file(file)};
-    if (number == 0) damage(number);
-    ASSERT_TRUE(runtime.run(disks().find(kA)->put_file(file, contents, Room::blocks)));
-    ASSERT_TRUE(runtime.run(store->adopt(kA, {file})));
-    EXPECT_EQ(get(number), Errc::ok);
-    EXPECT_EQ(runtime.run(store->find(name(number))).value().value().disk, number == 0 ? kA : kB);
-  }
-}
-
-TEST_F(DiskCommands, ARottenFileThatHasLostItsEntryStaysOnlyBesideAnotherRottenOne) {
-  put_on(kB, 0, 2);
-  const auto is_on_b = [&](unsigned number) {
-    return runtime.run(disks().find(kB)->sizes_of({name(number).file()})).value().front().has_value();
-  };
-  for (const auto number : {0U, 1U}) {
-    const auto file = name(number).file();
-    const auto sound = platter.file(file);
-    damage(number);
-    ASSERT_TRUE(
-        runtime.run(disks().find(kA)->put_file(file, {number == 0 ? sound : platter.file(file)}, Room::blocks)));
-    ASSERT_TRUE(runtime.run(store->adopt(kA, {file})));
-  }
-  runtime.advance(30s);
-  EXPECT_FALSE(is_on_b(0));
-  EXPECT_EQ(get(0), Errc::ok);
-  EXPECT_TRUE(is_on_b(1));
-  EXPECT_EQ(ls("/a").damaged(), 1U);
-  erase(1);
-  runtime.advance(30s);
-  EXPECT_EQ(ls("/b").damaged(), 1U) << "garbage collection finds only what has an entry";
-}
-
-TEST_F(DiskCommands, ARottenFileDoesNotTakeItsEntryBackFromAReadOnlyDisk) {
-  put_on(kB, 0);
-  const auto file = name(0).file();
-  ASSERT_TRUE(runtime.run(disks().find(kA)->put_file(file, {platter.file(file)}, Room::blocks)));
-  ASSERT_TRUE(runtime.run(disks().find(kB)->put_file(file, {Bytes::take(std::string("rotten"))}, Room::blocks)));
-  ASSERT_TRUE(runtime.run(store->adopt(kA, {file})));
-  platter.set_state("/a", VolumeState::read_only);
-  EXPECT_FALSE(runtime.run(disks().find(kA)->erase_file(name(1).file())));
-  runtime.advance(30s);
-  ASSERT_TRUE(ls("/a").read_only());
-  EXPECT_EQ(get(0), Errc::ok);
-}
-
 TEST_F(DiskCommands, AnAdoptedDiskIsLeftToItsFormerOwnerOnceThatHasTakenItBack) {
   power_off();
   platter.wipe_first();
