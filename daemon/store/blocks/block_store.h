@@ -213,7 +213,8 @@ class BlockStore {
 
     friend bool operator==(const IndexedFile&, const IndexedFile&) = default;
   };
-  enum class FileState : std::uint8_t { missing, unreadable, sound };
+  /// These are ordered from worst to best.
+  enum class FileState : std::uint8_t { missing, truncated, unreadable, sound };
   /// What becomes of a file that has no entry.
   enum class Adoption : std::uint8_t { enter, erase, defer };
   /// A file without an entry, whose block has an indexed file on another disk.

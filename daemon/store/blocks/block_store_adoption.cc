@@ -54,18 +54,21 @@ awaitable<Result<BlockStore::IndexedFile>> BlockStore::find_indexed_file(BlockNa
 /// The index alone is no proof: it may have lost the record of a move, and the file may have rotted unnoticed.
 awaitable<Result<BlockStore::FileState>> BlockStore::examine(DiskNumber number, BlockName name,
                                                              std::optional<BlockEntry> entry) {
-  if (!disks_.is_readable(number)) co_return FileState::unreadable;
-  auto& disk = *disks_.find(number);
-  CO_TRY(const auto sizes, co_await disk.sizes_of(std::vector(1, name.file())));
-  const auto size = sizes.front();
+  auto* disk = disks_.find(number);
+  if (disk == nullptr || disk->is_forgotten()) co_return FileState::missing;
+  if (!disk->is_readable()) co_return FileState::unreadable;
+  const auto sizes = co_await disk->sizes_of(std::vector(1, name.file()));
+  if (is_unreadable(sizes.code())) co_return FileState::unreadable;
+  if (!sizes) co_return sizes.error();
+  const auto size = sizes->front();
   if (!size) co_return FileState::missing;
   const auto length = block_length_of_file(*size);
-  if (!length || (entry && (entry->damaged || entry->length != *length))) co_return FileState::unreadable;
-  const auto whole = co_await reader_.read(disk, name, *length, 0, *length);
+  if (!length) co_return FileState::truncated;
+  if (entry && (entry->damaged || entry->length != *length)) co_return FileState::unreadable;
+  const auto whole = co_await reader_.read(*disk, name, *length, 0, *length);
   if (whole) co_return FileState::sound;
   if (!is_unreadable(whole.code())) co_return whole.error();
   reader_.forget(name);
-  disk.ignore_read_error(name.file());
   co_return FileState::unreadable;
 }
 
@@ -75,10 +78,9 @@ awaitable<Result<BlockStore::Adoption>> BlockStore::decide_adoption(DiskNumber n
   if (!indexed.disk || *indexed.disk == number) co_return Adoption::enter;
   const auto other_disk = *indexed.disk;
   CO_TRY(const auto other, co_await examine(other_disk, name, indexed.entry));
-  if (other == FileState::missing) co_return Adoption::enter;
-  if (other == FileState::sound && is_working(other_disk)) co_return Adoption::erase;
+  if (other == FileState::sound && (is_working(other_disk) || !is_working(number))) co_return Adoption::erase;
   CO_TRY(const auto own, co_await examine(number, name, std::nullopt));
-  co_return own == FileState::sound ? Adoption::enter : Adoption::defer;
+  co_return own == FileState::sound || own > other ? Adoption::enter : Adoption::defer;
 }
 
 awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockName> names,
@@ -100,10 +102,10 @@ awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockNa
       if (!sizes[i]) continue;
       CO_TRY(const auto indexed, co_await find_indexed_file(names[i]));
       CO_TRY(adoptions[i], co_await decide_adoption(number, names[i], indexed));
-      if (adoptions[i] == Adoption::enter && indexed.disk) duplicates.emplace_back(*indexed.disk, names[i]);
-      if (adoptions[i] != Adoption::defer) continue;
-      duplicates.emplace_back(number, names[i]);
-      if (indexed.entry && !indexed.entry->damaged) suspects.push_back(names[i]);
+      if (!indexed.disk || adoptions[i] == Adoption::erase) continue;
+      const bool replaces = adoptions[i] == Adoption::enter;
+      duplicates.emplace_back(replaces ? *indexed.disk : number, names[i]);
+      if (replaces || (indexed.entry && !indexed.entry->damaged)) suspects.push_back(names[i]);
     }
     const auto surplus = std::make_shared<std::vector<std::string>>();
     const auto edited = co_await edit(
@@ -137,7 +139,7 @@ awaitable<Result<void>> BlockStore::enter(DiskNumber number, std::vector<BlockNa
 
 /// A disk that has failed is compared with the index as a whole when it returns.
 void BlockStore::add_duplicate(DiskNumber number, const BlockName& name) {
-  if (!is_working(number)) return;
+  if (!disks_.is_readable(number)) return;
   duplicates_.try_emplace({block_index::position_of(name), number}, Duplicate{.name = name});
   if (!tasks_.stopping() && !std::exchange(is_adopting_duplicates_, true))
     tasks_.spawn("adopt duplicate block files", adopt_duplicates());
@@ -149,11 +151,14 @@ awaitable<void> BlockStore::adopt_duplicates() {
     co_await runtime_.sleep(kWatchDuplicatesEvery);
     auto duplicates = std::exchange(duplicates_, {});
     for (auto& [place, duplicate] : duplicates) {
-      if (!is_working(place.second)) continue;
+      const auto number = place.second;
       const auto found = co_await find_indexed_file(duplicate.name);
       const auto indexed = found.value_or(duplicate.indexed);
+      // A read-only disk keeps the files of erased blocks, and they must not be entered again.
+      if (indexed.entry ? !disks_.is_readable(number) : !is_working(number)) continue;
       if (std::exchange(duplicate.indexed, indexed) != indexed || runtime_.now() >= duplicate.retry_at) {
-        const auto adopted = co_await adopt(place.second, std::vector(1, duplicate.name.file()));
+        const auto adopted = co_await adopt(number, std::vector(1, duplicate.name.file()));
+        for (auto* disk : disks_.all()) disk->ignore_read_error(duplicate.name.file());
         // A deferred adoption has added the duplicate again.
         if (adopted && !duplicates_.contains(place)) continue;
         duplicate.backoff = std::clamp(2 * duplicate.backoff, kWatchDuplicatesEvery, kDuplicateBackoffMax);

@@ -15,6 +15,10 @@ class DuplicateFiles : public StoreBed {
     write_sound(kB);
   }
 
+  const Bytes& sound() const { return sound_; }
+  void write(DiskNumber disk, const Bytes& bytes) {
+    EXPECT_TRUE(runtime.run(disks().find(disk)->put_file(file_, {bytes}, Room::blocks)));
+  }
   void write_sound(DiskNumber disk) { write(disk, sound_); }
   void write_rotten(DiskNumber disk) { write(disk, rotten_); }
   void adopt(DiskNumber disk) { EXPECT_TRUE(runtime.run(store->adopt(disk, {file_}))); }
@@ -30,10 +34,6 @@ class DuplicateFiles : public StoreBed {
   }
 
  private:
-  void write(DiskNumber disk, const Bytes& bytes) {
-    EXPECT_TRUE(runtime.run(disks().find(disk)->put_file(file_, {bytes}, Room::blocks)));
-  }
-
   std::string file_ = name(0).file();
   Bytes sound_, rotten_;
 };
@@ -59,7 +59,55 @@ TEST_F(DuplicateFiles, ARottenOneReplacesAMissingFile) {
   ASSERT_TRUE(runtime.run(disks().find(kB)->erase_file(name(0).file())));
   write_rotten(kA);
   adopt(kA);
+  EXPECT_TRUE(entry().damaged);
   EXPECT_EQ(get(0, 4096), Errc::ok) << "its first bytes can be verified";
+}
+
+TEST_F(DuplicateFiles, ARottenOneReplacesAnEmptyFile) {
+  write(kB, Bytes());
+  write_rotten(kA);
+  adopt(kA);
+  runtime.advance(30s);
+  EXPECT_EQ(get(0, 4096), Errc::ok);
+}
+
+TEST_F(DuplicateFiles, ARottenOneReplacesAFileOnAForgottenDisk) {
+  set_state("/b", VolumeState::broken);
+  ASSERT_EQ(forget("/b", true), Errc::ok);
+  write_rotten(kA);
+  adopt(kA);
+  EXPECT_EQ(get(0, 4096), Errc::ok);
+}
+
+TEST_F(DuplicateFiles, OneOnAReadOnlyDiskIsTriedAgain) {
+  write_rotten(kB);
+  write_rotten(kA);
+  make_read_only(kA);
+  adopt(kA);
+  runtime.advance(30s);
+  // This changes the file on the first disk that has it.
+  platter.set_file(name(0).file(), sound());
+  runtime.advance(60s);
+  EXPECT_EQ(entry().disk, kA);
+  EXPECT_EQ(get(0), Errc::ok);
+}
+
+TEST_F(DuplicateFiles, OneOnAReadOnlyDiskDoesNotReviveAnErasedBlock) {
+  write_rotten(kB);
+  write_rotten(kA);
+  make_read_only(kA);
+  adopt(kA);
+  erase(0);
+  runtime.advance(30s);
+  EXPECT_EQ(get(0), Errc::no_block);
+}
+
+TEST_F(DuplicateFiles, TheEntryStaysIfBothDisksAreReadOnly) {
+  write_sound(kA);
+  make_read_only(kA);
+  make_read_only(kB);
+  adopt(kA);
+  EXPECT_EQ(entry().disk, kB);
 }
 
 TEST_F(DuplicateFiles, ARottenOneDoesNotReplaceAFileThatHadAReadError) {
