@@ -69,6 +69,8 @@ awaitable<Result<BlockStore::FileState>> BlockStore::examine(DiskNumber number, 
   if (whole) co_return FileState::sound;
   if (!is_unreadable(whole.code())) co_return whole.error();
   reader_.forget(name);
+  // A file without an entry cannot be marked, so its error would count against the disk at every attempt.
+  if (!entry) disk->ignore_read_error(name.file());
   co_return FileState::unreadable;
 }
 
@@ -158,7 +160,6 @@ awaitable<void> BlockStore::adopt_duplicates() {
       if (indexed.entry ? !disks_.is_readable(number) : !is_working(number)) continue;
       if (std::exchange(duplicate.indexed, indexed) != indexed || runtime_.now() >= duplicate.retry_at) {
         const auto adopted = co_await adopt(number, std::vector(1, duplicate.name.file()));
-        for (auto* disk : disks_.all()) disk->ignore_read_error(duplicate.name.file());
         // A deferred adoption has added the duplicate again.
         if (adopted && !duplicates_.contains(place)) continue;
         duplicate.backoff = std::clamp(2 * duplicate.backoff, kWatchDuplicatesEvery, kDuplicateBackoffMax);

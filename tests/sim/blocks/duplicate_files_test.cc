@@ -139,6 +139,20 @@ TEST_F(DuplicateFiles, ARottenFileDoesNotTakeItsEntryBackFromAReadOnlyDisk) {
   EXPECT_EQ(get(0), Errc::ok);
 }
 
+TEST_F(DuplicateFiles, TheirReadErrorsDoNotFailTheirDisk) {
+  constexpr unsigned kCount = 10;
+  put_on(kB, 1, kCount);
+  std::vector<std::string> files;
+  for (unsigned number = 1; number <= kCount; ++number) {
+    const auto& file = files.emplace_back(name(number).file());
+    ASSERT_TRUE(runtime.run(disks().find(kA)->put_file(file, {platter.file(file)}, Room::blocks)));
+    platter.fail_reads("/a", file);
+  }
+  set_state("/b", VolumeState::unmounted);
+  EXPECT_TRUE(runtime.run(store->adopt(kA, files)));
+  EXPECT_EQ(ls("/a").failure(), "");
+}
+
 TEST_F(DuplicateFiles, TwoRottenOnesStayUntilTheBlockIsErased) {
   write_rotten(kB);
   write_rotten(kA);

@@ -237,6 +237,7 @@ class SimDisk::Handle final : public Disk {
       if (auto error = platter_->fault(DiskOperation::read_file)) return *error;
       auto at = platter_->files.find(name);
       if (at == platter_->files.end()) return {Errc::no_block, name};
+      if (platter_->unreadable_files.contains(name)) return {Errc::io_error, name};
       return at->second.slice(offset, size);
     });
   }
@@ -575,6 +576,10 @@ bool SimDisk::flip_file(const std::string& name, std::uint64_t offset) {
   contents[offset] ^= static_cast<char>(1 << platter_->world.below(8));
   at->second = Bytes::take(std::move(contents));
   return true;
+}
+
+void SimDisk::fail_reads(const std::string& path, const std::string& name) {
+  further_->at(path)->disk.platter_->unreadable_files.insert(name);
 }
 
 bool SimDisk::flip_any_file() {

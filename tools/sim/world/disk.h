@@ -113,6 +113,8 @@ class SimDisk {
   /// Inverts a bit of the byte at `offset`.
   bool flip_file(const std::string& name, std::uint64_t offset);
   bool flip_any_file();
+  /// Every read of this name on the further disk fails with io_error from now on, as on a bad sector.
+  void fail_reads(const std::string& path, const std::string& name);
   /// Changes records behind the node's back, and leaves no trace.
   void set_records(Batch batch);
   /// Replaces a file's contents, without time or sync; for tests that damage one.

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -117,6 +118,7 @@ class Platter {
   std::array<std::optional<Errc>, kDiskOperations> next_fault;
   CopiedRecords current, durable;
   std::optional<RecordRot> rot;
+  std::set<std::string> unreadable_files;
   std::map<std::string, Bytes> files;
   std::uint64_t foreign_bytes = 0;  ///< Other programs take so much of the disk.
   const Disk* handle = nullptr;     ///< Who may use this; any other is dead.
