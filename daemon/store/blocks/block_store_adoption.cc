@@ -62,7 +62,9 @@ awaitable<Result<BlockStore::FileState>> BlockStore::examine(DiskNumber number, 
   if (!sizes) co_return sizes.error();
   const auto size = sizes->front();
   if (!size) co_return FileState::missing;
-  const auto length = block_length_of_file(*size);
+  // Reads go by the entry's length, so they do not mind padding at the end of the file.
+  const bool covers_entry = entry && entry->length > 0 && *size > entry->length;
+  const auto length = covers_entry ? entry->length : block_length_of_file(*size);
   if (!length) co_return FileState::truncated;
   if (entry && (entry->damaged || entry->length != *length)) co_return FileState::unreadable;
   const auto whole = co_await reader_.read(*disk, name, *length, 0, *length);

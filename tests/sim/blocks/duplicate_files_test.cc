@@ -1,4 +1,5 @@
 // A power loss can bring back a block file that was erased from one disk, while another disk has the block too.
+#include "proto/wire/limits.h"
 #include "tests/sim/blocks/store_bed.h"
 
 namespace chordfs {
@@ -120,6 +121,13 @@ TEST_F(DuplicateFiles, ARottenOneDoesNotReplaceAFileThatHadAReadError) {
   EXPECT_EQ(get(0), Errc::ok);
   runtime.advance(30s);
   EXPECT_FALSE(is_on(kA));
+}
+
+TEST_F(DuplicateFiles, ARottenOneDoesNotReplaceAPaddedFile) {
+  write(kB, Bytes::take(std::string(sound().view()) + std::string(kBlockBytesMax, '\0')));
+  write_rotten(kA);
+  adopt(kA);
+  EXPECT_EQ(get(0), Errc::ok);
 }
 
 TEST_F(DuplicateFiles, ARottenOneDoesNotReplaceAFileOnAReadOnlyDisk) {
