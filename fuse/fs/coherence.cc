@@ -5,6 +5,8 @@
 #include "proto/base/reached.h"
 #include "proto/base/tunable.h"
 #include "proto/client/leases.h"
+#include "proto/client/whole_ring.h"
+#include "proto/wire/mirrors.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {
@@ -242,6 +244,8 @@ awaitable<void> Coherence::give_back(Recall recall) {
 
 awaitable<Result<void>> Coherence::drain() {
   while (!started_) co_await starts_.wait();
+  // A demotion's record precedes its read-only flag. Read in this order, a record is never newer than the flag.
+  CO_TRY(const auto settings, co_await read_settings(core_.client));
   core_.ancestors.forget();
   // A create that has passed its check may still add a handle.
   co_await core_.changes.wait_for_earlier();
@@ -252,15 +256,27 @@ awaitable<Result<void>> Coherence::drain() {
     if (core_.lacks_attr(*inode))
       if (const auto attr = co_await core_.metadata.get_attr(inode->ino); attr.code() != Errc::bad_handle)
         CO_TRY_VOID(attr);
-    const auto writable = co_await core_.ancestors.check_writable(inode->attr);
-    if (writable.code() != Errc::read_only) CO_TRY_VOID(writable);
-    // The file may have been writable again since the last drain.
-    inode->is_drained = false;
-    if (!writable) co_await core_.drop_pages(inode->ino);
-    inode->is_drained = !writable;
+    CO_TRY(const auto dir, co_await core_.ancestors.find_read_only(inode->attr));
+    const auto* mirror = find_mirror(settings, dir);
+    if (mirror == nullptr || LastDrain::is_for(inode->last_drain.demotion(), *mirror)) continue;
+    co_await core_.drop_pages(inode->ino);
+    inode->last_drain.set(core_.memos, inode->ino, *mirror);
   }
   co_await core_.changes.wait_for_earlier();
   co_return co_await sync_all();
+}
+
+awaitable<Result<void>> Coherence::check_mapped_write(const InodeState& inode) {
+  // A drain that ends during this check waits for the write, and so does not count.
+  const auto drained = inode.last_drain.demotion();
+  // No drain writes back the pages of a deleted volume, so they are refused at once.
+  CO_TRY_VOID(co_await core_.ancestors.check_unsealed(inode.ino));
+  if (!drained) co_return Result<void>();
+  CO_TRY(const auto dir, co_await core_.ancestors.find_read_only(inode.attr));
+  if (dir == 0) co_return Result<void>();
+  CO_TRY(const auto settings, co_await read_settings(core_.client));
+  const auto* mirror = find_mirror(settings, dir);
+  co_return mirror != nullptr&& LastDrain::is_for(drained, *mirror) ? in_read_only_directory() : Result<void>();
 }
 
 awaitable<Result<void>> Coherence::sync_all() {

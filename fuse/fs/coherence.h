@@ -53,6 +53,8 @@ class Coherence final : public LeaseHolder {
 
   /// Writes back all dirty data and the journal, and makes them durable.
   awaitable<Result<void>> sync_all();
+  /// Fails with read_only if drain() has already written back the file's mapped pages for its present demotion.
+  awaitable<Result<void>> check_mapped_write(const InodeState& inode);
 
   bool recalled(Recall recall) override;
   awaitable<void> give_back(Recall recall) override;

@@ -116,9 +116,7 @@ void Files::inherit(Memo memo) {
   add(acquire(what.ino()), what, std::move(memo));
   auto& inode = *core_.inodes.find(what.ino());
   inode.is_inherited = true;
-  // The earlier worker may have drained it.
-  inode.is_drained = true;
-  // It may also have answered a recall, since which the kernel's size is outdated.
+  // The earlier worker may have answered a recall, since which the kernel's size is outdated.
   inode.pages.recalled();
 }
 
@@ -316,12 +314,10 @@ awaitable<Result<Quotas::Charge>> Files::charge(std::shared_ptr<InodeState> inod
   if (const auto& taken = inode->written.all();
       call != 0 && core_.memos.generation() > 0 && !taken.empty() && taken.back().head().call() == call)
     co_return Quotas::Charge();
-  // The program has changed a mapped page earlier, and could not be told.
-  if (source != Source::mapping || inode->is_drained) {
-    CO_TRY_VOID(co_await core_.ancestors.check_writable(inode->attr));
+  if (source == Source::mapping) {
+    CO_TRY_VOID(co_await coherence_.check_mapped_write(*inode));
   } else {
-    // No drain writes back the pages of a deleted volume, so they are refused at once.
-    CO_TRY_VOID(co_await core_.ancestors.check_unsealed(inode->ino));
+    CO_TRY_VOID(co_await core_.ancestors.check_writable(inode->attr));
   }
   co_return co_await quotas_.charge_bytes(std::move(inode), offset, bytes);
 }

@@ -7,6 +7,10 @@
 
 namespace chordfs::fs {
 
+Error in_read_only_directory() {
+  return {Errc::read_only, "it is in a mirror or a demoted directory: see chordfs mirror status"};
+}
+
 Ancestors::Known Ancestors::known_of(const wire::Attr& attr) {
   if (attr.nlink() == 0) return {.former_parent = attr.parent()};
   return {.parent = attr.ino() != kRootIno ? attr.parent() : 0,
@@ -99,23 +103,29 @@ bool Ancestors::is_fresh(Time asked, std::uint64_t generation) const {
 awaitable<Result<void>> Ancestors::check_writable(Ino ino) {
   if (may_be_sealed()) CO_TRY_VOID(co_await check_unsealed(ino));
   if (!may_be_mirrored()) co_return Result<void>();
-  CO_TRY_VOID(co_await check_above(ino));
-  const auto* known = known_.find(ino);
-  if (known != nullptr && known->has_other_names) co_return co_await check_all_names(ino);
-  co_return Result<void>();
+  CO_TRY(auto dir, co_await read_only_above(ino));
+  if (const auto* known = known_.find(ino); dir == 0 && known != nullptr && known->has_other_names) {
+    CO_TRY(dir, co_await read_only_above_any_name(ino));
+  }
+  co_return dir != 0 ? in_read_only_directory() : Result<void>();
 }
 
 awaitable<Result<void>> Ancestors::check_writable(const wire::Attr& file) {
-  const auto ino = file.ino(), parent = file.parent();
-  const auto names = file.nlink();
-  if (may_be_sealed()) CO_TRY_VOID(co_await check_unsealed(parent));
-  if (!may_be_mirrored() || names == 0) co_return Result<void>();
-  CO_TRY_VOID(co_await check_above(parent));
-  if (names > 1) co_return co_await check_all_names(ino);
-  co_return Result<void>();
+  if (may_be_sealed()) CO_TRY_VOID(co_await check_unsealed(file.parent()));
+  CO_TRY(const auto dir, co_await find_read_only(file));
+  co_return dir != 0 ? in_read_only_directory() : Result<void>();
 }
 
-awaitable<Result<void>> Ancestors::check_all_names(Ino file) {
+awaitable<Result<Ino>> Ancestors::find_read_only(const wire::Attr& file) {
+  const auto ino = file.ino(), parent = file.parent();
+  const auto names = file.nlink();
+  if (!may_be_mirrored() || names == 0) co_return Ino{0};
+  CO_TRY(const auto dir, co_await read_only_above(parent));
+  if (dir != 0 || names == 1) co_return dir;
+  co_return co_await read_only_above_any_name(ino);
+}
+
+awaitable<Result<Ino>> Ancestors::read_only_above_any_name(Ino file) {
   const auto* cached = parents_.find(file);
   auto parents = cached != nullptr ? *cached : Parents();
   if (cached == nullptr || !is_fresh(parents.asked, parents.generation)) {
@@ -131,14 +141,16 @@ awaitable<Result<void>> Ancestors::check_all_names(Ino file) {
       for (const auto& name : answer->names()) parents.dirs.insert(name.dir());
     parents_.put(file, parents);
   }
-  for (const auto dir : parents.dirs) CO_TRY_VOID(co_await check_above(dir));
-  co_return Result<void>();
+  for (const auto parent : parents.dirs) {
+    CO_TRY(const auto dir, co_await read_only_above(parent));
+    if (dir != 0) co_return dir;
+  }
+  co_return Ino{0};
 }
 
-awaitable<Result<void>> Ancestors::check_above(Ino ino) {
+awaitable<Result<Ino>> Ancestors::read_only_above(Ino ino) {
   CO_TRY(const auto read_only, co_await select(ino, &Known::is_read_only));
-  if (read_only.empty()) co_return Result<void>();
-  co_return Error{Errc::read_only, "it is in a mirror or a demoted directory: see chordfs mirror status"};
+  co_return read_only.empty() ? Ino{0} : read_only.front();
 }
 
 }  // namespace chordfs::fs

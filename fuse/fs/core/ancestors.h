@@ -18,6 +18,8 @@ inline constexpr Duration kAncestorsKnownFor = 1s;
 inline constexpr const char* kSealedName = ".deleted";
 inline constexpr std::uint32_t kSealedMode = 05500;
 
+Error in_read_only_directory();
+
 class Ancestors {
  public:
   Ancestors(Client& client, MetadataStore& metadata, const InodeTable& inodes, std::size_t directories_max)
@@ -40,6 +42,8 @@ class Ancestors {
   awaitable<Result<void>> check_writable(Ino ino);
   /// Does the same for an open file. It asks nothing that would recall another mount's write delegation.
   awaitable<Result<void>> check_writable(const wire::Attr& file);
+  /// Returns the mirror or demoted directory that has a name of the open file, or 0.
+  awaitable<Result<Ino>> find_read_only(const wire::Attr& file);
   awaitable<Result<bool>> is_at_or_below(Ino dir, Ino ancestor);
   /// Returns true if a directory above the inode has snapshots, or a schedule for them.
   awaitable<Result<bool>> has_snapshots(Ino ino);
@@ -61,8 +65,8 @@ class Ancestors {
   static Known known_of(const wire::Attr& attr);
   awaitable<Result<std::vector<Ino>>> select(Ino ino, bool Known::* wanted, Walk walk = Walk::plain);
   bool is_fresh(Time asked, std::uint64_t generation) const;
-  awaitable<Result<void>> check_above(Ino ino);
-  awaitable<Result<void>> check_all_names(Ino file);
+  awaitable<Result<Ino>> read_only_above(Ino ino);
+  awaitable<Result<Ino>> read_only_above_any_name(Ino file);
 
   /// These are the directories of a file with several names.
   struct Parents {

@@ -14,6 +14,7 @@
 #include "fuse/fs/core/inode/flush_progress.h"
 #include "fuse/fs/core/inode/inode_locks.h"
 #include "fuse/fs/core/inode/kernel_pages.h"
+#include "fuse/fs/core/inode/last_drain.h"
 #include "fuse/fs/core/inode/waiting_writes.h"
 #include "fuse/fs/core/inode/write_delegation.h"
 #include "fuse/fs/core/inode/writing.h"
@@ -31,8 +32,6 @@ struct InodeState {
   bool read_only = false;  ///< The inode is in a snapshot, so it never changes and takes no locks.
   int handles = 0;         ///< Files counts them.
   int write_handles = 0;
-  /// A drain has written back its mapped pages and found it read-only. Until then these pages are not refused.
-  bool is_drained = false;
   int closing_handles = 0;  ///< These are being released, and no longer try to store dirty data.
   bool is_executed = false;
   bool is_inherited = false;  ///< No call has used it since an earlier worker did.
@@ -42,6 +41,7 @@ struct InodeState {
   std::uint64_t generation = 1;  ///< This grows whenever another mount may have changed the file.
   KnownContents contents;
   KernelPages pages;
+  LastDrain last_drain;
 
   Writing writing;
   std::optional<ClassNumber> dirty_class;  ///< DirtyData counts the dirty data for it.

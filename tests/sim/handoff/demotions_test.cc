@@ -1,0 +1,127 @@
+// A store into a mapped page cannot be refused, so the page is accepted until the mount has drained for a demotion.
+#include <gtest/gtest.h>
+
+#include <string>
+#include <utility>
+
+#include "tests/sim/handoff/supervised.h"
+#include "tools/mirror/roles.h"
+
+namespace chordfs {
+namespace {
+
+class NoPrimaries final : public mirror::Primaries {
+ public:
+  awaitable<Result<void>> connect(wire::Mirror /*mirror*/, mirror::SourceWork /*work*/) override {
+    co_return Error{Errc::unavailable, "there is no other ring"};
+  }
+  void delete_key(const wire::Mirror& /*mirror*/) override {}
+};
+
+/// The parameter says whether the mount's worker is restarted after each command.
+class MappedPage : public testing::TestWithParam<bool>, public Supervised {
+ protected:
+  MappedPage() : handle_(open(file)) { files_of(near).work_for_mirror(); }
+
+  /// Stops before the mounts are asked to drain.
+  void begin_demotion() {
+    administer(
+        [&](mirror::Site& site) { return mirror::begin_demotion(site, dir, "/dir", mirror::Command::demote_force); });
+  }
+  void demote(Ino which) {
+    administer([&](mirror::Site& site) -> awaitable<Result<void>> {
+      CO_TRY(const auto left_out, co_await mirror::demote(site, which, "/dir", mirror::Force::yes, [](const auto&) {}));
+      EXPECT_TRUE(left_out.empty());
+      co_return Result<void>();
+    });
+  }
+  void undo_demotion() {
+    administer([&](mirror::Site& site) -> awaitable<Result<void>> {
+      mirror::Worker worker(site, dir, {});
+      CO_TRY_VOID(co_await mirror::promote(site, worker, dir, mirror::Force::yes));
+      co_return Result<void>();
+    });
+  }
+
+  /// The kernel writes the page back of its own accord.
+  Errc write_back(const std::string& page) {
+    return syscall([&] { return files().write(handle_, 0, Bytes::copy(page), number, Source::mapping); }).code();
+  }
+  /// The page stays dirty until the mount drops it.
+  void store_into_page(std::string page) {
+    dirty_ = std::move(page);
+    files().when_pages_are_old([](Ino) {}, [this](Ino) { return launder(); });
+  }
+
+ private:
+  template <class Command>
+  void administer(Command command) {
+    const auto done = call(near, [&](FileSystem& admin) -> awaitable<Result<void>> {
+      NoPrimaries primaries;
+      mirror::Site site{ring_client_of(admin), admin, primaries, "test"};
+      co_return co_await command(site);
+    });
+    ASSERT_TRUE(done) << done.error().text();
+    if (GetParam()) restart();
+    // By then the mount knows what is read-only.
+    wait(5s);
+  }
+  awaitable<void> launder() {
+    if (const auto page = std::exchange(dirty_, {}); !page.empty())
+      std::ignore = co_await files().write(handle_, 0, Bytes::copy(page), 0, Source::mapping);
+  }
+
+  Handle handle_;
+  std::string dirty_;
+};
+INSTANTIATE_TEST_SUITE_P(Restarts, MappedPage, testing::Bool());
+
+TEST_P(MappedPage, IsAcceptedBeforeTheDrain) {
+  begin_demotion();
+  ASSERT_EQ(pwrite(open(file), "222"), Errc::read_only);
+  EXPECT_EQ(write_back("MMM"), Errc::ok);
+  demote(dir);
+  EXPECT_EQ(read(near), "MMM");
+}
+
+TEST_P(MappedPage, IsAcceptedBeforeTheDrainOfASecondDemotion) {
+  demote(dir);
+  undo_demotion();
+  begin_demotion();
+  EXPECT_EQ(write_back("MMM"), Errc::ok);
+  demote(dir);
+  EXPECT_EQ(read(near), "MMM");
+}
+
+TEST_P(MappedPage, IsWrittenBackByTheDrainOfEachDemotion) {
+  for (const auto* page : {"MMM", "NNN"}) {
+    store_into_page(page);
+    demote(dir);
+    EXPECT_EQ(read(near), page);
+    undo_demotion();
+  }
+}
+
+TEST_P(MappedPage, IsRefusedAfterTheDrain) {
+  demote(dir);
+  EXPECT_EQ(write_back("MMM"), Errc::read_only);
+}
+
+TEST_P(MappedPage, IsRefusedOnceTheDirectoryIsASecondary) {
+  demote(dir);
+  configure([](wire::RingSettings& settings) {
+    settings.mutable_mirrors(0)->set_state(wire::Mirror::SECONDARY);
+    settings.mutable_mirrors(0)->clear_demotion();
+  });
+  EXPECT_EQ(write_back("MMM"), Errc::read_only);
+}
+
+TEST_P(MappedPage, IsNotLetInByTheDrainForAnotherDirectory) {
+  demote(dir);
+  store_into_page("MMM");
+  demote(make(near, kRootIno, "another", kNewDirectory));
+  EXPECT_EQ(read(near), "111");
+}
+
+}  // namespace
+}  // namespace chordfs
