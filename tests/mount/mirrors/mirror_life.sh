@@ -51,21 +51,25 @@ step "permissions narrow before the contents change, and widen afterwards"
 
 site_a chordfs snapshot /p/home/anna before-leaving
 site_a mount_ring frozen a1
-head -c 4096 /dev/zero >"$a/p/mapped"
+for name in mapped synced; do head -c 4096 /dev/zero >"$a/p/$name"; done
 kill -s KILL "$(server_of a)"
 stat "$a/p/mapped" >/dev/null
-python3 -c 'import mmap, pathlib, signal, sys
-with open(sys.argv[1], "r+b") as file:
-    pages = mmap.mmap(file.fileno(), 0)
+python3 -c 'import mmap, os, pathlib, signal, sys, time
+with open(sys.argv[1] + "/mapped", "r+b") as file, open(sys.argv[1] + "/synced", "r+b") as other:
+    pages, synced = mmap.mmap(file.fileno(), 0), mmap.mmap(other.fileno(), 0)
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
 pages[:6] = b"sooner"
 pathlib.Path(sys.argv[2] + "-first").touch()
 signal.sigwait([signal.SIGUSR1])
-pages[:6] = b"mapped"
+pages[:6] = synced[:6] = b"mapped"
 log = open(sys.argv[3], "ab", buffering=0)
 log.write(b"dirty")
 pathlib.Path(sys.argv[2]).touch()
-signal.pause()' "$a/p/mapped" "$work/is-mapped" "$(at frozen)/p/log" &
+# The mount usually sees the second demotion before it is asked to drain.
+while os.getxattr(sys.argv[1], "user.chordfs.read_only") == b"0":
+    time.sleep(0.02)
+synced.flush()
+signal.pause()' "$a/p" "$work/is-mapped" "$(at frozen)/p/log" &
 mapper=$!
 background+=("$mapper")
 wait_until "a program has a dirty page" 60 test -e "$work/is-mapped-first"
@@ -84,6 +88,7 @@ site_a chordfs mirror demote /p
 chordfs mirror promote /p | contains 'final state' || fail "the state is not called final"
 is "what the frozen mount had written" "$(cat "$b/p/log")" dirty
 is "the page that was still mapped" "$(head -c 6 "$b/p/mapped")" mapped
+is "the page that was synced during the demotion" "$(head -c 6 "$b/p/synced")" mapped
 kill "$mapper"
 wait "$mapper" || true
 is "valid keys after the promotion" "$(site_a valid_mirror_keys)" 0
