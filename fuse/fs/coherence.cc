@@ -6,7 +6,6 @@
 #include "proto/base/tunable.h"
 #include "proto/client/leases.h"
 #include "proto/client/whole_ring.h"
-#include "proto/wire/mirrors.h"
 #include "proto/wire/steps.h"
 
 namespace chordfs::fs {
@@ -244,7 +243,7 @@ awaitable<void> Coherence::give_back(Recall recall) {
 
 awaitable<Result<void>> Coherence::drain() {
   while (!started_) co_await starts_.wait();
-  // A demotion's record precedes its read-only flag. Read in this order, a record is never newer than the flag.
+  // This comes first, so that no file counts as drained for a demotion that began after its pages were dropped.
   CO_TRY(const auto settings, co_await read_settings(core_.client));
   core_.ancestors.forget();
   // A create that has passed its check may still add a handle.
@@ -256,27 +255,24 @@ awaitable<Result<void>> Coherence::drain() {
     if (core_.lacks_attr(*inode))
       if (const auto attr = co_await core_.metadata.get_attr(inode->ino); attr.code() != Errc::bad_handle)
         CO_TRY_VOID(attr);
-    CO_TRY(const auto dir, co_await core_.ancestors.find_read_only(inode->attr));
-    const auto* mirror = find_mirror(settings, dir);
-    if (mirror == nullptr || LastDrain::is_for(inode->last_drain.demotion(), *mirror)) continue;
-    co_await core_.drop_pages(inode->ino);
-    inode->last_drain.set(core_.memos, inode->ino, *mirror);
+    CO_TRY(const auto dirs, co_await core_.ancestors.find_read_only(inode->attr));
+    if (dirs.empty()) continue;
+    if (!inode->drain.refuses(settings, dirs)) co_await core_.write_back_pages(inode->ino);
+    inode->drain.set_drained(core_.memos, inode->ino, settings, dirs);
   }
   co_await core_.changes.wait_for_earlier();
   co_return co_await sync_all();
 }
 
 awaitable<Result<void>> Coherence::check_mapped_write(const InodeState& inode) {
-  // A drain that ends during this check waits for the write, and so does not count.
-  const auto drained = inode.last_drain.demotion();
   // No drain writes back the pages of a deleted volume, so they are refused at once.
   CO_TRY_VOID(co_await core_.ancestors.check_unsealed(inode.ino));
-  if (!drained) co_return Result<void>();
-  CO_TRY(const auto dir, co_await core_.ancestors.find_read_only(inode.attr));
-  if (dir == 0) co_return Result<void>();
+  if (!inode.drain.may_be_drained()) co_return Result<void>();
+  CO_TRY(const auto dirs, co_await core_.ancestors.find_read_only(inode.attr));
+  if (dirs.empty()) co_return Result<void>();
   CO_TRY(const auto settings, co_await read_settings(core_.client));
-  const auto* mirror = find_mirror(settings, dir);
-  co_return mirror != nullptr&& LastDrain::is_for(drained, *mirror) ? in_read_only_directory() : Result<void>();
+  if (inode.drain.refuses(settings, dirs)) co_return in_read_only_directory();
+  co_return Result<void>();
 }
 
 awaitable<Result<void>> Coherence::sync_all() {

@@ -53,7 +53,7 @@ class Coherence final : public LeaseHolder {
 
   /// Writes back all dirty data and the journal, and makes them durable.
   awaitable<Result<void>> sync_all();
-  /// Fails with read_only if drain() has already written back the file's mapped pages for its present demotion.
+  /// Fails with read_only if the file is in a deleted volume, or its DrainState refuses the pages.
   awaitable<Result<void>> check_mapped_write(const InodeState& inode);
 
   bool recalled(Recall recall) override;

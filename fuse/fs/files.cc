@@ -116,6 +116,7 @@ void Files::inherit(Memo memo) {
   add(acquire(what.ino()), what, std::move(memo));
   auto& inode = *core_.inodes.find(what.ino());
   inode.is_inherited = true;
+  inode.drain.inherit();
   // The earlier worker may have answered a recall, since which the kernel's size is outdated.
   inode.pages.recalled();
 }

@@ -40,7 +40,7 @@ void Resumption::inherit_files(const std::set<CallNumber>& waiting) {
   for (auto& memo : core_.memos.inherit(memo::Head::kAppend))
     if (auto inode = core_.inodes.find(memo.head().append().ino())) inode->appending.inherit(std::move(memo));
   for (auto& memo : core_.memos.inherit(memo::Head::kDrain))
-    if (auto inode = core_.inodes.find(memo.head().drain().ino())) inode->last_drain.inherit(std::move(memo));
+    if (auto inode = core_.inodes.find(memo.head().drain().ino())) inode->drain.inherit(std::move(memo));
 }
 
 void Resumption::inherit_locks() {

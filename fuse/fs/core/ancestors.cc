@@ -103,29 +103,31 @@ bool Ancestors::is_fresh(Time asked, std::uint64_t generation) const {
 awaitable<Result<void>> Ancestors::check_writable(Ino ino) {
   if (may_be_sealed()) CO_TRY_VOID(co_await check_unsealed(ino));
   if (!may_be_mirrored()) co_return Result<void>();
-  CO_TRY(auto dir, co_await read_only_above(ino));
-  if (const auto* known = known_.find(ino); dir == 0 && known != nullptr && known->has_other_names) {
-    CO_TRY(dir, co_await read_only_above_any_name(ino));
+  CO_TRY(auto dirs, co_await select(ino, &Known::is_read_only));
+  if (const auto* known = known_.find(ino); dirs.empty() && known != nullptr && known->has_other_names) {
+    CO_TRY(dirs, co_await read_only_above_names(ino));
   }
-  co_return dir != 0 ? in_read_only_directory() : Result<void>();
+  co_return dirs.empty() ? Result<void>() : in_read_only_directory();
 }
 
 awaitable<Result<void>> Ancestors::check_writable(const wire::Attr& file) {
   if (may_be_sealed()) CO_TRY_VOID(co_await check_unsealed(file.parent()));
-  CO_TRY(const auto dir, co_await find_read_only(file));
-  co_return dir != 0 ? in_read_only_directory() : Result<void>();
+  CO_TRY(const auto dirs, co_await find_read_only(file));
+  co_return dirs.empty() ? Result<void>() : in_read_only_directory();
 }
 
-awaitable<Result<Ino>> Ancestors::find_read_only(const wire::Attr& file) {
+awaitable<Result<std::vector<Ino>>> Ancestors::find_read_only(const wire::Attr& file) {
   const auto ino = file.ino(), parent = file.parent();
   const auto names = file.nlink();
-  if (!may_be_mirrored() || names == 0) co_return Ino{0};
-  CO_TRY(const auto dir, co_await read_only_above(parent));
-  if (dir != 0 || names == 1) co_return dir;
-  co_return co_await read_only_above_any_name(ino);
+  if (!may_be_mirrored() || names == 0) co_return std::vector<Ino>();
+  CO_TRY(auto dirs, co_await select(parent, &Known::is_read_only));
+  if (names == 1) co_return dirs;
+  CO_TRY(const auto others, co_await read_only_above_names(ino));
+  dirs.append_range(others);
+  co_return dirs;
 }
 
-awaitable<Result<Ino>> Ancestors::read_only_above_any_name(Ino file) {
+awaitable<Result<std::vector<Ino>>> Ancestors::read_only_above_names(Ino file) {
   const auto* cached = parents_.find(file);
   auto parents = cached != nullptr ? *cached : Parents();
   if (cached == nullptr || !is_fresh(parents.asked, parents.generation)) {
@@ -141,16 +143,12 @@ awaitable<Result<Ino>> Ancestors::read_only_above_any_name(Ino file) {
       for (const auto& name : answer->names()) parents.dirs.insert(name.dir());
     parents_.put(file, parents);
   }
+  std::vector<Ino> dirs;
   for (const auto parent : parents.dirs) {
-    CO_TRY(const auto dir, co_await read_only_above(parent));
-    if (dir != 0) co_return dir;
+    CO_TRY(const auto above, co_await select(parent, &Known::is_read_only));
+    dirs.append_range(above);
   }
-  co_return Ino{0};
-}
-
-awaitable<Result<Ino>> Ancestors::read_only_above(Ino ino) {
-  CO_TRY(const auto read_only, co_await select(ino, &Known::is_read_only));
-  co_return read_only.empty() ? Ino{0} : read_only.front();
+  co_return dirs;
 }
 
 }  // namespace chordfs::fs

@@ -42,8 +42,8 @@ class Ancestors {
   awaitable<Result<void>> check_writable(Ino ino);
   /// Does the same for an open file. It asks nothing that would recall another mount's write delegation.
   awaitable<Result<void>> check_writable(const wire::Attr& file);
-  /// Returns the mirror or demoted directory that has a name of the open file, or 0.
-  awaitable<Result<Ino>> find_read_only(const wire::Attr& file);
+  /// Returns the mirrors and demoted directories that have a name of the open file.
+  awaitable<Result<std::vector<Ino>>> find_read_only(const wire::Attr& file);
   awaitable<Result<bool>> is_at_or_below(Ino dir, Ino ancestor);
   /// Returns true if a directory above the inode has snapshots, or a schedule for them.
   awaitable<Result<bool>> has_snapshots(Ino ino);
@@ -65,8 +65,7 @@ class Ancestors {
   static Known known_of(const wire::Attr& attr);
   awaitable<Result<std::vector<Ino>>> select(Ino ino, bool Known::* wanted, Walk walk = Walk::plain);
   bool is_fresh(Time asked, std::uint64_t generation) const;
-  awaitable<Result<Ino>> read_only_above(Ino ino);
-  awaitable<Result<Ino>> read_only_above_any_name(Ino file);
+  awaitable<Result<std::vector<Ino>>> read_only_above_names(Ino file);
 
   /// These are the directories of a file with several names.
   struct Parents {

@@ -55,4 +55,11 @@ awaitable<void> Core::drop_pages(Ino ino) {
   co_await inodes.drop_pages(ino);
 }
 
+awaitable<void> Core::write_back_pages(Ino ino) {
+  // FUSE tells of no mapping and has no request to write pages back, but the kernel does that before it drops them.
+  co_await drop_pages(ino);
+  // The drop does not wait long for a page that is not in the dirty data yet, as at the dirty limit.
+  co_await mapped.wait_for(ino);
+}
+
 }  // namespace chordfs::fs

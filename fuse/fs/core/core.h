@@ -33,6 +33,8 @@ class Core {
   }
   /// Returns when the kernel has written back and dropped the file's pages.
   awaitable<void> drop_pages(Ino ino);
+  /// Returns when the file's dirty mapped pages have become dirty data, or have failed.
+  awaitable<void> write_back_pages(Ino ino);
 
   Client& client;
   const CacheSizes sizes;

@@ -148,9 +148,7 @@ awaitable<Result<wire::Answer>> FileLocks::lock_or_wait(std::shared_ptr<OpenFile
 // ---- Unlocking ----
 
 awaitable<void> FileLocks::write_back_mappings(const InodeState& inode) {
-  // FUSE tells of no mapping and has no request to write pages back, but the kernel does that before it drops them.
-  if (inode.write_handles > 0) co_await core_.drop_pages(inode.ino);
-  // The drop does not wait long for a page that is not in the dirty data yet, as at the dirty limit.
+  if (inode.write_handles > 0) co_return co_await core_.write_back_pages(inode.ino);
   co_await core_.mapped.wait_for(inode.ino);
 }
 

@@ -61,8 +61,7 @@ awaitable<Result<void>> HolderMappings::write_back(Ino locked) {
     for (const auto ino : mapped.shared) {
       const auto file = core_.inodes.find(ino);
       if (ino == locked || !file || file->write_handles == 0) continue;
-      co_await core_.drop_pages(ino);
-      co_await core_.mapped.wait_for(ino);
+      co_await core_.write_back_pages(ino);
       if (file->writing.unsent().empty()) continue;
       // A final failure leaves nothing dirty, and is reported to those who have that file open.
       if (auto committed = co_await writes_.commit(file); !committed && !file->writing.unsent().empty())

@@ -1,6 +1,8 @@
 // A store into a mapped page cannot be refused, so the page is accepted until the mount has drained for a demotion.
 #include <gtest/gtest.h>
 
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
 #include <string>
 #include <utility>
 
@@ -35,10 +37,10 @@ class MappedPage : public testing::TestWithParam<bool>, public Supervised {
       co_return Result<void>();
     });
   }
-  void undo_demotion() {
+  void undo_demotion(Ino which) {
     administer([&](mirror::Site& site) -> awaitable<Result<void>> {
-      mirror::Worker worker(site, dir, {});
-      CO_TRY_VOID(co_await mirror::promote(site, worker, dir, mirror::Force::yes));
+      mirror::Worker worker(site, which, {});
+      CO_TRY_VOID(co_await mirror::promote(site, worker, which, mirror::Force::yes));
       co_return Result<void>();
     });
   }
@@ -51,6 +53,18 @@ class MappedPage : public testing::TestWithParam<bool>, public Supervised {
   void store_into_page(std::string page) {
     dirty_ = std::move(page);
     files().when_pages_are_old([](Ino) {}, [this](Ino) { return launder(); });
+  }
+
+  /// Returns the directory of the new name.
+  Ino link_elsewhere() {
+    const auto other = make(near, kRootIno, "other", kNewDirectory);
+    EXPECT_TRUE(syscall([&] { return files().link(file, other, "link"); }));
+    EXPECT_EQ(sync(), Errc::ok);
+    return other;
+  }
+  /// The directory stays demoted, but not all mounts have confirmed that.
+  void leave_a_mount_out() {
+    configure([](wire::RingSettings& settings) { settings.mutable_mirrors(0)->add_unflushed("lost"); });
   }
 
  private:
@@ -66,9 +80,16 @@ class MappedPage : public testing::TestWithParam<bool>, public Supervised {
     // By then the mount knows what is read-only.
     wait(5s);
   }
+  /// Like the kernel's drop, this may end before the write does.
   awaitable<void> launder() {
-    if (const auto page = std::exchange(dirty_, {}); !page.empty())
-      std::ignore = co_await files().write(handle_, 0, Bytes::copy(page), 0, Source::mapping);
+    const auto page = std::exchange(dirty_, {});
+    if (page.empty()) co_return;
+    auto& runtime = files().client().runtime();
+    asio::co_spawn(runtime.executor(), send(page), asio::detached);
+    co_await runtime.sleep(1us);
+  }
+  awaitable<void> send(std::string page) {
+    std::ignore = co_await files().write(handle_, 0, Bytes::copy(page), 0, Source::mapping);
   }
 
   Handle handle_;
@@ -86,7 +107,7 @@ TEST_P(MappedPage, IsAcceptedBeforeTheDrain) {
 
 TEST_P(MappedPage, IsAcceptedBeforeTheDrainOfASecondDemotion) {
   demote(dir);
-  undo_demotion();
+  undo_demotion(dir);
   begin_demotion();
   EXPECT_EQ(write_back("MMM"), Errc::ok);
   demote(dir);
@@ -98,12 +119,14 @@ TEST_P(MappedPage, IsWrittenBackByTheDrainOfEachDemotion) {
     store_into_page(page);
     demote(dir);
     EXPECT_EQ(read(near), page);
-    undo_demotion();
+    undo_demotion(dir);
   }
 }
 
 TEST_P(MappedPage, IsRefusedAfterTheDrain) {
   demote(dir);
+  EXPECT_EQ(write_back("MMM"), Errc::read_only);
+  leave_a_mount_out();
   EXPECT_EQ(write_back("MMM"), Errc::read_only);
 }
 
@@ -119,8 +142,39 @@ TEST_P(MappedPage, IsRefusedOnceTheDirectoryIsASecondary) {
 TEST_P(MappedPage, IsNotLetInByTheDrainForAnotherDirectory) {
   demote(dir);
   store_into_page("MMM");
-  demote(make(near, kRootIno, "another", kNewDirectory));
+  demote(make(near, kRootIno, "other", kNewDirectory));
   EXPECT_EQ(read(near), "111");
+}
+
+TEST_P(MappedPage, IsRefusedWhileAnyOfItsNamesIsDemoted) {
+  demote(link_elsewhere());
+  leave_a_mount_out();
+  begin_demotion();
+  EXPECT_EQ(write_back("MMM"), Errc::read_only);
+  demote(dir);
+  undo_demotion(dir);
+  EXPECT_EQ(write_back("MMM"), Errc::read_only);
+}
+
+TEST_P(MappedPage, IsWrittenBackIfADemotionByVersion04IsRepeated) {
+  demote(dir);
+  undo_demotion(dir);
+  begin_demotion();
+  configure([](wire::RingSettings& settings) {
+    settings.mutable_mirrors(0)->set_state(wire::Mirror::DEMOTED);
+    settings.mutable_mirrors(0)->clear_demotion();
+  });
+  store_into_page("MMM");
+  demote(dir);
+  EXPECT_EQ(read(near), "MMM");
+}
+
+TEST_P(MappedPage, OfAnEarlierWorkerIsRefusedInASecondaryWithoutADrain) {
+  begin_demotion();
+  configure([](wire::RingSettings& settings) { settings.mutable_mirrors(0)->set_state(wire::Mirror::SECONDARY); });
+  restart();
+  wait(5s);
+  EXPECT_EQ(write_back("MMM"), Errc::read_only);
 }
 
 }  // namespace

@@ -10,11 +10,11 @@
 #include "fuse/fs/calls.h"
 #include "fuse/fs/core/inode/appending.h"
 #include "fuse/fs/core/inode/background_commit.h"
+#include "fuse/fs/core/inode/drain_state.h"
 #include "fuse/fs/core/inode/failures.h"
 #include "fuse/fs/core/inode/flush_progress.h"
 #include "fuse/fs/core/inode/inode_locks.h"
 #include "fuse/fs/core/inode/kernel_pages.h"
-#include "fuse/fs/core/inode/last_drain.h"
 #include "fuse/fs/core/inode/waiting_writes.h"
 #include "fuse/fs/core/inode/write_delegation.h"
 #include "fuse/fs/core/inode/writing.h"
@@ -41,7 +41,7 @@ struct InodeState {
   std::uint64_t generation = 1;  ///< This grows whenever another mount may have changed the file.
   KnownContents contents;
   KernelPages pages;
-  LastDrain last_drain;
+  DrainState drain;
 
   Writing writing;
   std::optional<ClassNumber> dirty_class;  ///< DirtyData counts the dirty data for it.
