@@ -41,6 +41,4 @@ def build(target, jobs):
         # A mutant need not be free of warnings.
         subprocess.run(["cmake", "-S", ".", "-B", BUILD, "-G", "Ninja", "-DCHORDFS_TESTS=ON", "-DCMAKE_CXX_FLAGS=-w"],
                        check=True, stdout=subprocess.DEVNULL)
-    # Unpatched files come from the usual build's cache. Nothing is stored there, because it would hide warnings.
-    environment = dict(os.environ, CCACHE_IGNOREOPTIONS="-w", CCACHE_READONLY="1")
-    subprocess.run(["ninja", "-C", BUILD, "--quiet", "-k", "0", "-j", str(jobs), target], check=True, env=environment)
+    subprocess.run(["ninja", "-C", BUILD, "--quiet", "-k", "0", "-j", str(jobs), target], check=True)
