@@ -257,7 +257,10 @@ awaitable<Result<void>> Coherence::drain() {
         CO_TRY_VOID(attr);
     CO_TRY(const auto dirs, co_await core_.ancestors.find_read_only(inode->attr));
     if (dirs.empty()) continue;
-    if (!inode->drain.refuses(settings, dirs)) co_await core_.write_back_pages(inode->ino);
+    if (!inode->drain.refuses(settings, dirs)) {
+      inode->drain.begin_drain();
+      co_await core_.write_back_pages(inode->ino);
+    }
     inode->drain.set_drained(core_.memos, inode->ino, settings, dirs);
   }
   co_await core_.changes.wait_for_earlier();

@@ -163,9 +163,10 @@ awaitable<Result<void>> begin_demotion(Site& site, Ino dir, std::string path, Co
     if (state == State::secondary) return changed_meanwhile();
     auto* mirror = mutable_mirror(settings, dir);
     if (mirror == nullptr) mirror = settings.add_mirrors();
-    // `chordfs recover` may have made the directory writable behind the record's back. Version 0.4 drains no mount, and
-    // leaves no demotion.
-    if (state != State::demoted || !attr.read_only() || mirror->demotion() == 0) {
+    // A demotion by version 0.4 has no number, and has drained no mount.
+    const bool needs_drain = mirror->demotion() == 0 && command != Command::add;
+    // `chordfs recover` may have made the directory writable behind the record's back.
+    if (state != State::demoted || !attr.read_only() || needs_drain) {
       mirror->Clear();
       mirror->set_demotion(demotion);
     }

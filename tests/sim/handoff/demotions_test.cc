@@ -26,15 +26,21 @@ class MappedPage : public testing::TestWithParam<bool>, public Supervised {
   MappedPage() : handle_(open(file)) { files_of(near).work_for_mirror(); }
 
   /// Stops before the mounts are asked to drain.
-  void begin_demotion() {
-    administer(
-        [&](mirror::Site& site) { return mirror::begin_demotion(site, dir, "/dir", mirror::Command::demote_force); });
+  void begin_demotion(mirror::Command command = mirror::Command::demote_force) {
+    administer([&](mirror::Site& site) { return mirror::begin_demotion(site, dir, "/dir", command); });
   }
   void demote(Ino which) {
     administer([&](mirror::Site& site) -> awaitable<Result<void>> {
       CO_TRY(const auto left_out, co_await mirror::demote(site, which, "/dir", mirror::Force::yes, [](const auto&) {}));
       EXPECT_TRUE(left_out.empty());
       co_return Result<void>();
+    });
+  }
+  void demote_as_version_04() {
+    begin_demotion();
+    configure([](wire::RingSettings& settings) {
+      settings.mutable_mirrors(0)->set_state(wire::Mirror::DEMOTED);
+      settings.mutable_mirrors(0)->clear_demotion();
     });
   }
   void undo_demotion(Ino which) {
@@ -49,10 +55,13 @@ class MappedPage : public testing::TestWithParam<bool>, public Supervised {
   Errc write_back(const std::string& page) {
     return syscall([&] { return files().write(handle_, 0, Bytes::copy(page), number, Source::mapping); }).code();
   }
+  enum class Link : bool { sound, interrupted };
   /// The page stays dirty until the mount drops it.
-  void store_into_page(std::string page) {
+  void store_into_page(std::string page, Link link = Link::sound) {
+    // The write then waits until the mount is sure of its lock again.
+    if (link == Link::interrupted) ASSERT_EQ(lock(handle_), Errc::ok);
     dirty_ = std::move(page);
-    files().when_pages_are_old([](Ino) {}, [this](Ino) { return launder(); });
+    files().when_pages_are_old([](Ino) {}, [this, link](Ino) { return launder(link); });
   }
 
   /// Returns the directory of the new name.
@@ -81,15 +90,24 @@ class MappedPage : public testing::TestWithParam<bool>, public Supervised {
     wait(5s);
   }
   /// Like the kernel's drop, this may end before the write does.
-  awaitable<void> launder() {
+  awaitable<void> launder(Link link) {
     const auto page = std::exchange(dirty_, {});
     if (page.empty()) co_return;
     auto& runtime = files().client().runtime();
+    if (link == Link::interrupted) {
+      cut_off();
+      co_await runtime.sleep(kSessionSureFor);
+      heal_after(10ms);
+    }
     asio::co_spawn(runtime.executor(), send(page), asio::detached);
     co_await runtime.sleep(1us);
   }
   awaitable<void> send(std::string page) {
+    network().options().refuse = [](const SimHost&, const Request& request) {
+      return request.header.query().query().has_get_settings() ? Error{Errc::io_error, "refused"} : Result<void>();
+    };
     std::ignore = co_await files().write(handle_, 0, Bytes::copy(page), 0, Source::mapping);
+    network().options().refuse = {};
   }
 
   Handle handle_;
@@ -121,6 +139,12 @@ TEST_P(MappedPage, IsWrittenBackByTheDrainOfEachDemotion) {
     EXPECT_EQ(read(near), page);
     undo_demotion(dir);
   }
+}
+
+TEST_P(MappedPage, IsAwaitedByTheDrain) {
+  store_into_page("MMM", Link::interrupted);
+  demote(dir);
+  EXPECT_EQ(read(near), "MMM");
 }
 
 TEST_P(MappedPage, IsRefusedAfterTheDrain) {
@@ -159,14 +183,17 @@ TEST_P(MappedPage, IsRefusedWhileAnyOfItsNamesIsDemoted) {
 TEST_P(MappedPage, IsWrittenBackIfADemotionByVersion04IsRepeated) {
   demote(dir);
   undo_demotion(dir);
-  begin_demotion();
-  configure([](wire::RingSettings& settings) {
-    settings.mutable_mirrors(0)->set_state(wire::Mirror::DEMOTED);
-    settings.mutable_mirrors(0)->clear_demotion();
-  });
+  demote_as_version_04();
   store_into_page("MMM");
   demote(dir);
   EXPECT_EQ(read(near), "MMM");
+}
+
+TEST_P(MappedPage, IsRefusedWhileADirectoryThatVersion04HasDemotedBecomesASecondary) {
+  demote_as_version_04();
+  restart();
+  begin_demotion(mirror::Command::add);
+  EXPECT_EQ(write_back("MMM"), Errc::read_only);
 }
 
 TEST_P(MappedPage, OfAnEarlierWorkerIsRefusedInASecondaryWithoutADrain) {

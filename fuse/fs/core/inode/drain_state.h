@@ -18,6 +18,8 @@ class DrainState {
   bool may_be_drained() const { return may_be_drained_; }
   /// `dirs` are the read-only directories that contain the file.
   bool refuses(const wire::RingSettings& settings, std::span<const Ino> dirs) const;
+  /// Until set_drained(), pages are accepted without a query, which could fail and lose them.
+  void begin_drain() { may_be_drained_ = false; }
   void set_drained(Memos& memos, Ino ino, const wire::RingSettings& settings, std::span<const Ino> dirs);
 
   /// An earlier worker had the file open. One of version 0.4 refused its pages, and has left no memo of that.
