@@ -64,7 +64,8 @@ def run_stages(campaign, test, chosen, jobs):
         if not batch or not campaign.alive or campaign.is_stopped:
             continue
         if stage != "swarm":
-            batch.sort(key=lambda case: campaign.seconds.get(case.name, 0))
+            # A random scenario reaches most mutants, so its bisection is slow while many are alive.
+            batch.sort(key=lambda case: ("/seed" in case.name, campaign.seconds.get(case.name, 0)))
         campaign.report(f"{stage}: {len(batch)} cases, {len(campaign.alive)} mutants")
         # Mount tests spend much of their time waiting.
         with concurrent.futures.ThreadPoolExecutor(2 * jobs if stage == "mount" else jobs) as pool:
