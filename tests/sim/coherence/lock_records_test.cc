@@ -63,5 +63,18 @@ TEST_F(LockRecords, OfEachKindAndFormatAreRevokedAndListedByFileAndSession) {
   EXPECT_EQ(tree::list_revocations(records_, 2).revocations_size(), 0);
 }
 
+TEST_F(LockRecords, OfOtherSessionsOutlastARevocation) {
+  for (const std::uint64_t session : {1U, 2U})
+    for (const auto& lock : {posix_lock(kRdlck), bsd_lock(kRdlck)}) ASSERT_EQ(set(session, 10, lock), Errc::ok);
+  wire::RevokeLocks revocation;
+  revocation.set_session(1);
+  revocation.set_ino(10);
+  tree::revoke_file_locks(records_, revocation);
+  for (const auto& lock : {posix_lock(kWrlck), bsd_lock(kWrlck)}) {
+    EXPECT_EQ(set(3, 10, lock), Errc::would_block);
+    EXPECT_EQ(set(2, 10, lock), Errc::ok);
+  }
+}
+
 }  // namespace
 }  // namespace chordfs
