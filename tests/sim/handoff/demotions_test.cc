@@ -1,8 +1,6 @@
 // A store into a mapped page cannot be refused, so the page is accepted until the mount has drained for a demotion.
 #include <gtest/gtest.h>
 
-#include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <string>
 #include <utility>
 
@@ -99,7 +97,7 @@ class MappedPage : public testing::TestWithParam<bool>, public Supervised {
       co_await runtime.sleep(kSessionSureFor);
       heal_after(10ms);
     }
-    asio::co_spawn(runtime.executor(), send(page), asio::detached);
+    begin_request(send(page));
     co_await runtime.sleep(1us);
   }
   awaitable<void> send(std::string page) {

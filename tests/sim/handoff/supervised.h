@@ -87,6 +87,8 @@ class Supervised : public Bed {
     return dropped;
   }
 
+  /// This runs beside the program's call, and no later worker repeats it.
+  void begin_request(awaitable<void> request) { worker().calls.spawn("request", std::move(request)); }
   /// Each worker runs `work`, until the call is answered.
   template <class Work>
   auto begin(Work work) {
