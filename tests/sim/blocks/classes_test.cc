@@ -1,6 +1,7 @@
 // A full class or a failed disk holds up no more writers than it must.
 #include "tests/sim/blocks/block_bed.h"
 #include "tests/sim/blocks/refusal.h"
+#include "tools/tree/class_walk.h"
 
 namespace chordfs {
 namespace {
@@ -30,6 +31,27 @@ TEST(FullClass, HoldsUpNoWriterOfAnotherClassOnTheSameMount) {
     EXPECT_TRUE(is_written) << std::to_underlying(source);
     bed.far.die();
   }
+}
+
+TEST(FullClass, LeavesAFileWritableThatBeganToMoveIntoIt) {
+  BlockBed bed;
+  bed.configure([](wire::RingSettings& settings) { extend_classes(*settings.mutable_classes(), 2); });
+  const auto ino = Bed::make(bed.far, bed.dir, "large");
+  const auto handle = Bed::open(bed.far, ino);
+  const auto store = [&](char letter) {
+    EXPECT_EQ(Bed::pwrite(bed.far, handle, std::string(1U << 20, letter)), Errc::ok);
+    return Bed::fsync(bed.far, handle, ino);
+  };
+  ASSERT_EQ(store('1'), Errc::ok);
+  const Refusal refusal(
+      bed, [](const wire::Request& request) { return !table_in(request.put_block()).is_default(); }, Errc::disk_full);
+  Bed::run(bed.far, [&](FileSystem& files) { return cli::set_directory_class(files, bed.dir, 1, true); });
+  const auto applied = Bed::call(bed.far, [&](FileSystem& files) {
+    return cli::apply_classes(ring_client_of(files), files, {.dir = bed.dir, .path = "/dir", .ignores_health = true});
+  });
+  ASSERT_TRUE(applied) << applied.error().text();
+  EXPECT_TRUE(std::ranges::contains(applied->left, "/dir/large", &cli::Applied::Left::path));
+  EXPECT_EQ(store('2'), Errc::ok);
 }
 
 TEST(FailedDisk, WritersOfItsClassTurnToOtherNodesAtOnce) {

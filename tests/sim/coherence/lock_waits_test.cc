@@ -219,23 +219,33 @@ TEST(LockRestart, AnInterruptedWaiterKeepsItsPlaceOnlyIfItReturnsSoon) {
 }
 
 TEST(LockRestart, AnInterruptedUnlockDoesNotReleaseTheNextLock) {
-  LockBed bed;
-  bed.contend();
-  ASSERT_EQ(Bed::lock(bed.far, bed.held), Errc::ok);
-  bed.refuse(Errc::busy,
-             [](const wire::Step& step) { return step.has_set_lock() && step.set_lock().lock().type() == kUnlck; });
-  const auto unlock = [&](FileSystem& files) -> awaitable<void> {
-    std::ignore = co_await files.lock(bed.held, posix_lock(kUnlck), nullptr);
-  };
-  bed.far.begin([&](FileSystem& files) { return files.serve(7, unlock(files)); });
-  bed.wait(1s);
-  Bed::files_of(bed.far).abandon(7);
-  const auto next = LockBed::setlkw(bed.far, bed.held, posix_lock(kWrlck));
-  bed.wait(1s);
-  bed.refuse_nothing();
-  bed.wait(3s);
-  EXPECT_EQ(*next, Errc::ok);
-  EXPECT_EQ(Bed::lock(bed.near, bed.rival), Errc::would_block);
+  for (const bool waits_for_kernel : {false, true}) {
+    LockBed bed;
+    bed.contend();
+    ASSERT_EQ(Bed::lock(bed.far, bed.held), Errc::ok);
+    auto& mount = Bed::files_of(bed.far);
+    Duration next_drop = 2s;
+    if (waits_for_kernel) {
+      mount.when_pages_are_old([](Ino) {},
+                               [&](Ino) { return mount.client().runtime().sleep(std::exchange(next_drop, {})); });
+    } else {
+      bed.refuse(Errc::busy,
+                 [](const wire::Step& step) { return step.has_set_lock() && step.set_lock().lock().type() == kUnlck; });
+    }
+    const auto unlock = [&](FileSystem& files) -> awaitable<void> {
+      std::ignore = co_await files.lock(bed.held, posix_lock(kUnlck), nullptr);
+    };
+    bed.far.begin([&](FileSystem& files) { return files.serve(7, unlock(files)); });
+    bed.wait(1s);
+    mount.abandon(7);
+    const auto next = LockBed::setlkw(bed.far, bed.held, posix_lock(kWrlck));
+    bed.wait(1s);
+    bed.refuse_nothing();
+    bed.wait(3s);
+    EXPECT_EQ(*next, Errc::ok);
+    EXPECT_EQ(Bed::lock(bed.near, bed.rival), Errc::would_block) << waits_for_kernel;
+    mount.when_pages_are_old([](Ino) {}, {});
+  }
 }
 
 }  // namespace
