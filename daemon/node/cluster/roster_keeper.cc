@@ -61,6 +61,7 @@ awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
   auto& heard = heard_[sender];
   if (heard.report && endpoint_of(heard.report->peer()) != endpoint_of(beat.self().peer())) heard.reach = {};
   heard = {.report = beat.self(),
+           .known = beat.known(),
            .silence = {},
            .period = wire::from_milliseconds(beat.period()),
            .nearly_full = ClassSet(beat.nearly_full_classes()).set(kDefaultClass, beat.is_nearly_full()),
@@ -253,6 +254,8 @@ const wire::Roster::Node* RosterKeeper::report_of(const wire::Roster::Node& node
   if (heard == heard_.end()) return nullptr;
   const auto& report = heard->second.report;
   if (!report) return nullptr;
+  // A delayed heartbeat must not bring back a node that has left. One that still runs gets the roster in the reply.
+  if (node.state() == wire::Roster::FORGOTTEN && heard->second.known != roster_->number()) return nullptr;
   // Another leader may have evicted it for being unreachable at this address.
   const bool needs_proof = node.state() == wire::Roster::OUT && endpoint_of(node.peer()) == endpoint_of(report->peer());
   return (needs_proof ? heard->second.reach.is_reached : !is_unreachable(heard->second)) ? &*report : nullptr;

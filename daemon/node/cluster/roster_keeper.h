@@ -56,7 +56,8 @@ class RosterKeeper {
   };
   struct Heard {
     std::optional<wire::Roster::Node> report;
-    Duration silence{};  ///< This is counted in steps, so that a leader that was suspended blames no other node.
+    std::uint64_t known = 0;  ///< The node had the roster of this number when it sent the report.
+    Duration silence{};       ///< This is counted in steps, so that a leader that was suspended blames no other node.
     Duration period{};
     ClassSet nearly_full = {};
     bool has_returned = false;  ///< It was away, and the roster does not say so yet.

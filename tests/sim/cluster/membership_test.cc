@@ -206,6 +206,22 @@ TEST(Leaving, ANodeThatHasLeftCannotStayAndIsNotLost) {
   for (const char kind : {'a', 'b', 'l', 'p', 'v'}) EXPECT_TRUE(bed.records(node, kind).empty()) << kind;
 }
 
+TEST(Leaving, ADelayedHeartbeatDoesNotBringTheNodeBack) {
+  Cluster bed(4);
+  const auto node = bed.order[3];
+  wire::Request delayed;
+  *delayed.mutable_heartbeat()->mutable_self() = bed.listed(node);
+  delayed.mutable_heartbeat()->set_known(bed.roster().number());
+  bed.ring.leave(node, RingWorld::Force::no);
+  bed.wait(30s);
+  for (const bool has_new_leader : {false, true}) {
+    if (has_new_leader) bed.reboot(bed.ring.serving_nodes());
+    ASSERT_TRUE(bed.call(bed.leader(), delayed));
+    bed.wait(2s);
+    EXPECT_EQ(bed.listed(node).state(), wire::Roster::FORGOTTEN);
+  }
+}
+
 TEST(Leaving, BeginsOnAFullDiskAndIsStoredLater) {
   Cluster bed(4);
   const auto node = bed.order[1];
@@ -377,7 +393,10 @@ class Heartbeats : public testing::Test, public Cluster {
     wire::Request request;
     *request.mutable_heartbeat()->mutable_self() = report_;
     request.mutable_heartbeat()->set_period(static_cast<std::uint32_t>(period / 1ms));
-    for (const auto until = world.now() + time; world.now() < until; wait(1s)) ASSERT_TRUE(call(leader(), request));
+    for (const auto until = world.now() + time; world.now() < until; wait(1s)) {
+      request.mutable_heartbeat()->set_known(roster().number());
+      ASSERT_TRUE(call(leader(), request));
+    }
   }
 
   const Index node_ = order[4], other_ = order[3];
