@@ -33,6 +33,11 @@ bool is_valid(const wire::Peer& peer) {
 bool is_present(const wire::Roster::Node& node) {
   return node.state() == wire::Roster::IN || node.state() == wire::Roster::LEAVING;
 }
+
+/// A delayed heartbeat must not bring back a forgotten node. One that still runs gets the roster in the reply.
+bool may_be_delayed(const wire::Roster::Node& sender, std::uint64_t known, const wire::Roster& roster) {
+  return sender.state() == wire::Roster::FORGOTTEN && known != roster.number();
+}
 }  // namespace
 
 RosterKeeper::RosterKeeper(Runtime& runtime, RingClock& clock, Arcs& arcs, PeerHealth& health,
@@ -68,14 +73,16 @@ awaitable<Result<Reply>> RosterKeeper::heartbeat(wire::Heartbeat beat) {
            .has_returned = heard.has_returned || heard.silence >= std::max(kAwayAfter, 3 * heard.period),
            .reach = heard.reach};
   if (beat.space().total() > 0) heard.space = beat.space();
+  const auto* listed = roster_ ? find_in_roster(*roster_, sender) : nullptr;
   const auto replaces_sender = [&](const auto& node) { return node.replaces() == sender; };
-  if (roster_ && std::ranges::any_of(roster_->nodes(), replaces_sender)) not_replaced_.insert(sender);
+  if (roster_ && std::ranges::any_of(roster_->nodes(), replaces_sender) &&
+      (listed == nullptr || !may_be_delayed(*listed, beat.known(), *roster_)))
+    not_replaced_.insert(sender);
   for (const auto& other : beat.others())
     if (is_valid(other)) mentioned_[other.node()] = other;
   to_forget_.insert(beat.forgotten().begin(), beat.forgotten().end());
   to_fence_.insert(beat.fenced().begin(), beat.fenced().end());
 
-  const auto* listed = roster_ ? find_in_roster(*roster_, sender) : nullptr;
   if (listed == nullptr || listed->state() != beat.self().state() || listed->run() != beat.self().run() ||
       !to_forget_.empty()) {
     wake_.notify_all();
@@ -253,9 +260,7 @@ const wire::Roster::Node* RosterKeeper::report_of(const wire::Roster::Node& node
   const auto heard = heard_.find(node.peer().node());
   if (heard == heard_.end()) return nullptr;
   const auto& report = heard->second.report;
-  if (!report) return nullptr;
-  // A delayed heartbeat must not bring back a node that has left. One that still runs gets the roster in the reply.
-  if (node.state() == wire::Roster::FORGOTTEN && heard->second.known != roster_->number()) return nullptr;
+  if (!report || may_be_delayed(node, heard->second.known, *roster_)) return nullptr;
   // Another leader may have evicted it for being unreachable at this address.
   const bool needs_proof = node.state() == wire::Roster::OUT && endpoint_of(node.peer()) == endpoint_of(report->peer());
   return (needs_proof ? heard->second.reach.is_reached : !is_unreachable(heard->second)) ? &*report : nullptr;

@@ -417,6 +417,20 @@ TEST_F(Heartbeats, AnAdoptedNodeIsNotWaitedForUnlessItWasHeardAfterwards) {
   }
 }
 
+TEST_F(Heartbeats, ADelayedOneOfAForgottenNodeDoesNotCancelItsAdoption) {
+  wire::Request delayed;
+  *delayed.mutable_heartbeat()->mutable_self() = listed(other_);
+  delayed.mutable_heartbeat()->set_known(roster().number());
+  ring.host(other_).crash();
+  forget(other_);
+  report_.set_replaces(peers[other_].node());
+  send_for(8s);
+  ASSERT_EQ(listed(other_).state(), wire::Roster::FORGOTTEN);
+  ASSERT_TRUE(call(leader(), delayed));
+  send_for(2s);
+  EXPECT_EQ(listed(node_).replaces(), peers[other_].node());
+}
+
 TEST_F(Heartbeats, AFencedNodeStaysOutAndListedWhileAForgottenOneMayReturn) {
   for (const bool fence : {false, true}) {
     forget(node_, fence);
