@@ -75,9 +75,11 @@ fails_saying 'not moved: /top/busy/database: it is immutable' chordfs class set 
 chattr -i "$m/top/busy/database"
 is "files that were left" "$(chordfs class apply /top --json | field "j['files_moved']")" 1
 wait_until "the ring is calm" 300 classes_are_calm
-block_files | sort >"$work/log/blocks"
+# A node may still be balancing its disks. So the disk does not count, and a file that moves past one search is found by the other.
+blocks_of_nodes() { (block_files && block_files) | sed -E 's|.*/data/([^./]*).*/|\1 |' | sort -u; }
+blocks_of_nodes >"$work/log/blocks"
 is "bytes of a repeated run" "$(chordfs class apply /top --json | field "j['bytes_moved'], j['files_left']")" '(0, 0)'
-is "new block files" "$(block_files | sort | comm -13 "$work/log/blocks" -)" ''
+is "new block files" "$(blocks_of_nodes | comm -13 "$work/log/blocks" -)" ''
 for file in still/12 still/sparse busy/database; do is "the blocks of $file" "$(classes_of_file "/top/$file")" cold; done
 is "a directory with its own class" "$(classes_of_file /top/still/own/file)" default
 remount_ring m a b c
