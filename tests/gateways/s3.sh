@@ -87,9 +87,11 @@ expect NoSuchKey one2 get bucket/key
 
 step "concurrent uploads of one key mix"
 connect_s3 second1 1
+# rclone fails an upload if another one writes while it checks the result. It buffers the last 4 KiB of the first half.
+first_half_is_written() { begins_with A && [ "$(stat -c %s "$shared/bucket/key")" -ge $(((2 << 20) - 4096)) ]; }
 for other in second1 one2; do
   ok one1 put_first_half bucket/key A
-  wait_until "the first half is visible" 60 begins_with A
+  wait_until "the first half is written" 60 first_half_is_written
   ok $other put_first_half bucket/key B
   expect 200 $other put_second_half
   expect 200 one1 put_second_half
